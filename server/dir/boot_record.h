@@ -9,11 +9,9 @@
 #include "base/os/boot_id.h"
 #include "storage/disk/disk.h"
 
-#define BOOT_CLOCK_STEPPED INT64_MAX
-
 struct boot_record {
     char id[BOOT_ID_BYTES];
-    int64_t offset_ms; /* Unix time minus uptime at the first start in that boot, or BOOT_CLOCK_STEPPED */
+    int64_t offset_ms; /* Unix time minus uptime at the first start in that boot, or after its last step forward */
 };
 
 /* Whether the stored record is of another boot than `now`, or cannot be read. If it is of the same boot, its offset

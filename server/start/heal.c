@@ -313,7 +313,7 @@ static void log_raise_of_boot(struct start *m, int64_t from, const struct booted
     const int64_t to = kv_view_revision(b->first->view);
 
     log_info(m->logger,
-             m->boot.offset_ms == BOOT_CLOCK_STEPPED
+             m->has_clock_stepped
                  ? "the clock has stepped forward: raised the revision, in case the machine was reverted"
                  : "first start since the machine booted: raised the revision, in case the disk was reverted",
              F_INT("from", from), F_INT("to", to));

@@ -4,8 +4,8 @@
  * revision costs nothing then. Other members keep etcd's consecutive revisions, because their clients may outlast a boot.
  *
  * A board without a battery boots with the time on its card, and a VM that is reverted with its memory does not boot. Both
- * then step their wall clock forward. That counts once in each boot, so that an unsteady clock cannot keep restarting
- * the member. */
+ * then step their wall clock forward. A step counts only if it goes beyond the earlier ones of that boot, so that a clock
+ * that jumps back and forth cannot keep restarting the member. */
 #include "server/start/start_private.h"
 
 #include "base/os/clock.h"
@@ -41,7 +41,8 @@ void start_note_clock_step(struct start *m)
 {
     if (!start_clock_has_stepped(m))
         return;
-    m->boot.offset_ms = BOOT_CLOCK_STEPPED;
+    m->boot.offset_ms = offset_from_uptime_ms();
+    m->has_clock_stepped = true;
     m->may_be_reverted = true;
 }
 

@@ -38,6 +38,7 @@ struct start {
     struct snapshot_stats snapshots;
     bool watches_boots; /* only a member of `init --k3s` does */
     struct boot_record boot;
+    bool has_clock_stepped;
     bool may_be_reverted; /* the machine was booted or its clock stepped, and the revision has not been raised since */
 
     /* from decide: the run borrows from both */

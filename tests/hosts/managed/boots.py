@@ -141,7 +141,7 @@ def a_boot_in_1970_raises_the_revision_with_a_warning() -> None:
 
 
 @test
-def the_first_forward_step_of_the_clock_in_a_boot_raises_the_revision() -> None:
+def each_step_of_the_clock_beyond_the_earlier_ones_raises_the_revision() -> None:
     a, = site(1)
     a.env |= (clock := Clock()).env
     for offset, is_running in (DAY, True), (2 * DAY, False):
@@ -154,9 +154,13 @@ def the_first_forward_step_of_the_clock_in_a_boot_raises_the_revision() -> None:
             a.server.wait_log(STEPPED)
         (a if is_running else a.start()).ctl("endpoint", "health", "--wait=30s")
         expect(before * PER_SECOND - 10 < (raised := revision_of(a)) <= clock.now() * PER_SECOND, "the revision is not at the clock")
-    clock.set_offset(3 * DAY)
+    for offset in DAY, 2 * DAY:
+        a.stop()
+        clock.set_offset(offset)
+        expect_equal(revision_of(a.start()), raised, "the revision while the clock jumps back and forth")
     a.stop()
-    expect_equal(revision_of(a.start()), raised, "the revision after a second step in one boot")
+    clock.set_offset(3 * DAY)
+    expect(revision_of(a.start()) > raised + DAY // 2 * PER_SECOND, "a second step in one boot has not raised the revision")
 
 
 @test
