@@ -3,10 +3,10 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "base/os/shell.h"
 #include "cmd/orlopctl/host/members.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 #include "cmd/orlopctl/key_range.h"
-#include "cmd/orlopctl/pieces.h"
 #include "cmd/orlopctl/print/print.h"
 #include "cmd/orlopctl/restore/undo/object.h"
 
@@ -190,60 +190,110 @@ static struct orlop_client *connect_to_members(struct ctl *c, const struct manag
     return members_client(c, m, members_endpoints(m, local_dial_address(c, m)));
 }
 
-/* An API server with another --etcd-prefix is known by its namespace kube-system. */
-static bool has_kubernetes_keys(struct ctl *c)
+static bool grants_prefix(struct ctl *c, const Authpb__Permission *p, const char *prefix)
 {
-    const struct orlop_kv *kv;
-    struct pieces keys;
-    bool found = false;
-
-    pieces_open(&keys,
-                orlop_with(orlop_with(orlop_get(c->client, orlop_str("/")), ORLOP_PREFIX, 1), ORLOP_KEYS_ONLY, 1));
-    while (!found && (kv = pieces_next(&keys)) != NULL)
-        found = bytes_start_with(ctl_from(kv->key), BYTES_LIT(OBJECT_DEFAULT_PREFIX)) ||
-                object_cluster_prefix(ctl_from(kv->key)).len > 0;
-    pieces_close(&keys);
-    return found;
+    return p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE && bytes_eq(pb_bytes(p->key), bytes_str(prefix)) &&
+           bytes_eq(pb_bytes(p->range_end), ctl_prefix_end(&c->arena, bytes_str(prefix)));
 }
 
-static void check_prefix_confines(const char *name, const Etcdserverpb__AuthUserGetResponse *user)
+/* Whether the user's roles grant each of --prefix, and nothing else. */
+static bool has_exactly_prefixes(struct ctl *c, const Etcdserverpb__AuthUserGetResponse *user)
 {
-    if (is_always_root(name))
-        ctl_fail(CTL_ERROR, "--prefix cannot confine %s, which needs all keys; choose another name", name);
-    if (has_root(user))
+    const char **prefixes = line_texts(&c->line, "prefix");
+    struct variables missing = {.arena = &c->arena};
+
+    for (const char **p = prefixes; *p != NULL; p++)
+        variables_set(&missing, *p, "missing");
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Etcdserverpb__AuthRoleGetResponse *role =
+            ctl_call(c, orlop_role_get(c->client, user->roles[i]), ANSWER(role_get));
+
+        for (size_t k = 0; k < role->n_perm; k++) {
+            const char **p = prefixes;
+
+            while (*p != NULL && !grants_prefix(c, role->perm[k], *p))
+                p++;
+            if (*p == NULL)
+                return false;
+            variables_set(&missing, *p, "");
+        }
+    }
+    return missing.entries == NULL;
+}
+
+static const char *revoke_commands(struct ctl *c, const char *name, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    struct buf list = {0};
+
+    for (size_t i = 0; i < user->n_roles; i++)
+        append_name(&list,
+                    ctl_text(c, "`orlopctl user revoke-role %s %s`", name, shell_word(&c->arena, user->roles[i])));
+    return arena_take_text(&c->arena, &list);
+}
+
+static void check_flags_match_roles(struct ctl *c, const char *name, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    if (line_has(&c->line, "all-keys") && !has_root(user))
         ctl_fail(CTL_ERROR,
-                 "--prefix cannot confine %s, because that user has the role root. Choose another name, or first run "
-                 "`orlopctl user revoke-role %s root`, which also affects its earlier certificates",
+                 "no certificate was issued, because the user %s has roles that do not open all keys. Leave out "
+                 "--all-keys, or first run `orlopctl user grant-role %s root`, which also affects its earlier "
+                 "certificates",
                  name, name);
+    if (line_given(&c->line, "prefix") && (has_root(user) || !has_exactly_prefixes(c, user)))
+        ctl_fail(CTL_ERROR,
+                 "no certificate was issued, because the user %s has roles that open other keys than --prefix. Leave "
+                 "that flag out, or first run %s, which also affects its earlier certificates",
+                 name, revoke_commands(c, name, user));
+}
+
+static bool has_had_certificate(const struct managed *m, const char *name)
+{
+    const struct issued_list records = issued_list(&m->shared);
+
+    ISSUED_EACH(i, records)
+        if (strcmp(i->name, name) == 0)
+            return true;
+    return false;
+}
+
+/* For a user without roles. */
+static void grant_first_role(struct ctl *c, const struct managed *m, const char *name, bool is_enabled)
+{
+    const struct variables holders = valid_holders(c, m);
+    const bool has_prefix = line_given(&c->line, "prefix");
+
+    if (line_has(&c->line, "all-keys") || is_always_root(name) ||
+        (!is_enabled && !has_prefix && keeps_all_keys(&holders, name)))
+        grant(c, name, ROOT);
+    else if (has_prefix || *variables_get(&holders, name) != '\0' || !has_had_certificate(m, name))
+        grant_prefixes(c, name);
+    else
+        ctl_fail(CTL_ERROR,
+                 "no certificate was issued, because %s has no roles, and its certificates have all expired or been "
+                 "revoked. Pass --prefix with the keys that it needs, or --all-keys for an API server",
+                 name);
 }
 
 const char *cert_access_grant(struct ctl *c, const struct managed *m, const char *name, enum issued_access *access)
 {
-    const struct variables holders = valid_holders(c, m);
-    const bool has_prefix = line_given(&c->line, "prefix"), wants_all = line_has(&c->line, "all-keys");
     const Etcdserverpb__AuthUserGetResponse *user;
     bool was_enabled, enables;
 
+    if (line_given(&c->line, "prefix") && is_always_root(name))
+        ctl_fail(CTL_ERROR, "--prefix cannot confine %s, which needs all keys; choose another name", name);
     connect_to_members(c, m);
     was_enabled = is_auth_enabled(c);
-    enables = !was_enabled && !wants_all && (has_prefix || *m->shared.k3s_token != '\0' || has_kubernetes_keys(c));
     user = roles_of(c, name);
-    if (has_prefix)
-        check_prefix_confines(name, user);
-
-    if (user->n_roles > 0)
+    if (user->n_roles > 0) {
+        check_flags_match_roles(c, name, user);
         printf("The user %s exists, and keeps its roles; `orlopctl user grant-role` adds one.\n", name);
-    else if (wants_all || is_always_root(name) || (enables && !has_prefix && keeps_all_keys(&holders, name)))
-        grant(c, name, ROOT);
-    else if (was_enabled || enables)
-        grant_prefixes(c, name);
-    if (enables)
-        enable(c, holders);
-    if (!was_enabled && !enables) {
-        *access = ISSUED_OPEN;
-        return "Access: all keys, because authentication is disabled.\n";
+    } else {
+        grant_first_role(c, m, name, was_enabled);
     }
-    *access = has_root(roles_of(c, name)) ? ISSUED_USER : ISSUED_CONFINED;
+    enables = !was_enabled && !has_root(roles_of(c, name));
+    if (enables)
+        enable(c, valid_holders(c, m));
+    *access = !has_root(roles_of(c, name)) ? ISSUED_CONFINED : was_enabled || enables ? ISSUED_USER : ISSUED_OPEN;
     return describe(c, name);
 }
 

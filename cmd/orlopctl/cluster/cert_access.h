@@ -1,15 +1,17 @@
 /* cert_access -- the user and the roles behind a client certificate.
  *
- *   the user NAME has roles                        it keeps them
+ * The first row that applies decides:
+ *
+ *   the user NAME has roles                        it keeps them; a flag that differs from them is refused
  *   --all-keys                                     the role root
  *   --prefix                                       the role cert:NAME, with those prefixes
- *   neither, with Kubernetes or authentication     the role cert:NAME, with NAME/
- *   neither, otherwise                             no user
+ *   a valid certificate of NAME opens all keys     the role root
+ *   NAME has certificates, and none is valid       refused, because nothing says what they opened
+ *   otherwise                                      the role cert:NAME, with NAME/
  *
- * A cluster is with Kubernetes if it has k3s's token, or an API server's keys. Only authentication confines a certificate,
- * so the role cert:NAME enables it. Before that, root, k3s and the holders of valid certificates get the role root. A
- * holder that has roles already keeps them. One whose certificate was confined, or has existed while authentication was
- * enabled, gets none.
+ * Only authentication confines a certificate, so a user without the role root enables it. Before that, root, k3s and the
+ * holders of valid certificates get the role root. A holder that has roles already keeps them. One whose certificate was
+ * confined, or has existed while authentication was enabled, gets none.
  *
  * A user without a role counts as new, because an interrupted command may have left it so. */
 #ifndef ORLOP_CMD_ORLOPCTL_CLUSTER_CERT_ACCESS_H

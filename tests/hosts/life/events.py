@@ -157,8 +157,9 @@ def revoke_certificate(site, n):
     """In a site that has been upgraded completely, the certificate also enables authentication."""
     host = pick(site.hosts, n)
     is_mixed = host.build == BUILD and any(other.build != BUILD for other in site.hosts)
-    command(site, host, "cert", "issue", "app", f"--dir={folder()}", *["--all-keys"] * is_mixed)
-    command(site, pick(site.hosts, n + 1), "cert", "revoke", "app")
+    name, access = ("admin", "--all-keys") if is_mixed else ("app", "--prefix=app/")
+    command(site, host, "cert", "issue", name, f"--dir={folder()}", access)
+    command(site, pick(site.hosts, n + 1), "cert", "revoke", name)
 
 
 def undo(site, n):

@@ -96,7 +96,10 @@ def an_existing_user_keeps_its_roles_and_a_deleted_one_leaves_none() -> None:
     (a,) = cluster(1)
     for words in "user add app:secret", "role add shop", "role grant-permission shop readwrite shop/ --prefix", "user grant-role app shop":
         a.ctl(*words.split())
-    for flags in [], ["--all-keys"], ["--prefix=other/"]:
+    refused(a, "user grant-role app root", "app", "--all-keys")
+    for flags in ["--prefix=other/"], ["--prefix=shop/", "--prefix=other/"], ["--prefix=shop/a"]:
+        refused(a, "user revoke-role app shop", "app", *flags)
+    for flags in [], ["--prefix=shop/"]:
         app, said = issue(a, "app", *flags)
         expect("keeps its roles" in said and '"shop/"' in said, said)
         expect_equal(Client(a, app).opens("shop/k", "app/k", "other/k", SECRET), ["shop/k"], f"the keys with {flags}")
@@ -109,32 +112,36 @@ def an_existing_user_keeps_its_roles_and_a_deleted_one_leaves_none() -> None:
 
 
 @test
-def without_k3s_only_a_prefix_enables_authentication() -> None:
+def a_new_name_is_confined_before_any_api_server_has_written() -> None:
     a = Host("a").set_up("init").start()
-    (first, said), _ = issue(a, "first"), issue(a, "gone")
-    expect("Access: all keys" in said and not is_enabled(a) and a.ctl("user", "list") == "", said)
-    a.ctl("cert", "revoke", "gone")
-    second, said = issue(a, "second", "--prefix=p/")
+    first, said = issue(a, "first", "--all-keys")
+    expect("Access: all keys" in said and not is_enabled(a), said)
+    app, said = issue(a, "app")
     expect("keep all keys: first, k3s, root." in said, said)
-    expect_equal([Client(a, who).opens("p/k", "third/k") for who in (first, second, issue(a, "third")[0])],
-                 [["p/k", "third/k"], ["p/k"], ["third/k"]], "the keys of each")
+    expect_equal([Client(a, who).opens("app/k", SECRET) for who in (first, app)], [["app/k", SECRET], ["app/k"]], "the keys of each")
 
 
 @test
-def the_keys_of_any_api_server_confine_a_certificate() -> None:
-    for key in SECRET, "/other/namespaces/kube-system":
-        a = Host("a").set_up("init").start()
-        a.ctl("put", "/app/k", "v")
-        api_server = issue(a, "apiserver")[0]
-        a.ctl("put", key, "v")
-        expect_equal([Client(a, who).opens("app/k", key) for who in (issue(a, "app")[0], api_server, issue(a, "apiserver")[0])],
-                     [["app/k"], ["app/k", key], ["app/k", key]], "the keys of each")
+def a_name_without_roles_keeps_all_keys_only_while_its_certificate_is_valid() -> None:
+    a = Host("a").set_up("init").start()
+    for name in "valid", "revoked", "expired":  # as up to release 0.14.0, which created no user
+        issue(a, name, "--all-keys", *["--ttl=1s"] * (name == "expired"))
+        a.ctl("user", "delete", name)
+    a.ctl("cert", "revoke", "revoked")
+    until(lambda: a.ctl("cert", "list").count(", valid, ") == 1, "the certificate to expire")
+    expect("Access: all keys" in issue(a, "valid")[1] and not is_enabled(a), "the renewal has changed the access")
+    for name in "revoked", "expired":
+        refused(a, "Pass --prefix", name)
+    expect_equal([Client(a, issue(a, *words)[0]).opens("p/k", SECRET) for words in (("revoked", "--prefix=p/"), ("expired", "--all-keys"))],
+                 [["p/k"], ["p/k", SECRET]], "the keys of each")
+    a.ctl("cert", "revoke", "expired")
+    expect_equal(Client(a, issue(a, "expired")[0]).opens(SECRET), [SECRET], "the keys of a user with roles")
 
 
 @test
 def k3s_is_not_added_while_a_certificate_opens_all_keys() -> None:
     a = Host("a").set_up("init").start()
-    issue(a, "open")
+    issue(a, "open", "--all-keys")
     add_k3s = "init", "--k3s", "--yes"
     a.refuses("Secrets: open. Revoke each", *add_k3s)
     issue(a, "confined", "--prefix=p/")
