@@ -59,6 +59,7 @@
 #define SHARED_K3S_SERVER    "k3s-server/"          /* NAME: a comment, and its common settings at its last start */
 #define SHARED_K3S_HOST      "k3s-host/"            /* NAME: its host name, and " long" with long election periods */
 #define SHARED_K3S_REPLACED  "k3s-replaced"         /* the ID of the last restore that may have changed /bootstrap */
+#define SHARED_K3S_RECOVERED "k3s-recovered"        /* "ID REVISION": the state and the data of `init --recover` */
 #define SHARED_DEFAULT       "default/"             /* a variable: its value in the member.env of each new member */
 #define SHARED_OPEN_METRICS  "expose-metrics"       /* "true": a new member has --expose-metrics by default */
 #define SHARED_PROVISION     "provision/"           /* only in a provision file */

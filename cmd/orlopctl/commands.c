@@ -287,7 +287,7 @@ static const struct flag recover_flags[] = {
         TEXT("witness", NULL, "the deciding vote of two members: s3://BUCKET/PREFIX, file:///DIR or none")
 static const struct flag init_flags[] = {
     SWITCH("k3s", "configure k3s on every server, and migrate its data if it has any"),
-    TEXT("from", NULL, "with --k3s, a snapshot or the stopped data directory of its datastore-endpoint"),
+    TEXT("from", NULL, "with --k3s, a snapshot of its datastore-endpoint, or the only member's directory"),
     SETUP_FLAGS,
     TARGET_FLAGS,
     {"certificate-lifetime", 0, FLAG_DURATION, "8760h", "of the certificates that the members renew"},
@@ -518,9 +518,8 @@ static const struct command commands[] = {
     PLAIN("token revoke", "ID|TOKEN|FILE", "revoke a join token or a provision file", ctl_token_revoke),
     GROUP("cert", "issue, list or revoke client certificates"),
     WITH("cert issue", "NAME", "issue a client certificate", ctl_cert_issue, cert_flags,
-         "It acts as the user NAME. If the cluster serves Kubernetes or has authentication enabled, a new user gets "
-         "only\n"
-         "the keys below NAME/ by default. An existing user keeps its roles.\n"
+         "It acts as the user NAME. A new user gets only the keys below NAME/ by default. An existing user keeps its\n"
+         "roles, and a flag that differs from them is refused.\n"
          "To confine a certificate, the command enables authentication. k3s, the administrator and the earlier\n"
          "certificates then get the role root.\n"),
     PLAIN("cert list", "", "list the issued certificates, with serial number, state and expiry", ctl_cert_list),

@@ -8,16 +8,37 @@
 #include "server/node/health/node_survivor.h"
 
 /* k3s keeps its CAs and keys there, encrypted with its token. */
-static err_t list_bootstrap(struct arena *a, struct kv_view *view, struct buf *out)
+static err_t add_bootstrap(struct arena *a, struct kv_view *view, Orloputl__Facts *f)
 {
+    enum { VALUES_MAX = 8 }; /* k3s has one */
     struct kv_scan *scan = NULL;
+    struct buf lines = {0};
     struct kv_pair p;
     err_t err =
         kv_scan_open(view, (struct kv_range){BYTES_LIT("/bootstrap/"), BYTES_LIT("/bootstrap0")}, 0, true, &scan);
 
-    while (err == OK && (err = kv_scan_next(scan, &p)) == OK)
-        if (p.value.len > 0) /* an empty one is only k3s's lock */
-            buf_printf(out, "%.*s=%s\n", (int)p.key.len, p.key.data, text_sha256(a, p.value));
+    f->bootstrap_values = arena_alloc(a, VALUES_MAX * sizeof *f->bootstrap_values);
+    while (err == OK && (err = kv_scan_next(scan, &p)) == OK) {
+        if (p.value.len == 0) /* it is only k3s's lock */
+            continue;
+        buf_printf(&lines, "%.*s=%s\n", (int)p.key.len, p.key.data, text_sha256(a, p.value));
+        if (f->n_bootstrap_values < VALUES_MAX)
+            f->bootstrap_values[f->n_bootstrap_values++] = pb_binary(arena_copy(a, p.value));
+    }
+    kv_scan_close(scan);
+    f->bootstrap = arena_take_text(a, &lines);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t find_encrypted_secret(struct kv_view *view, Orloputl__Facts *f)
+{
+    const struct kv_range secrets = {BYTES_LIT("/registry/secrets/"), BYTES_LIT("/registry/secrets0")};
+    struct kv_scan *scan = NULL;
+    struct kv_pair p;
+    err_t err = kv_scan_open(view, secrets, 0, true, &scan);
+
+    while (err == OK && !f->has_encrypted_secrets && (err = kv_scan_next(scan, &p)) == OK)
+        f->has_encrypted_secrets = bytes_start_with(p.value, BYTES_LIT("k8s:enc:"));
     kv_scan_close(scan);
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -91,13 +112,13 @@ static err_t describe(struct utl *u, struct damaged *d)
     struct arena *a = &u->task.arena;
     const struct booted *b = &d->salvage.member.booted;
     Orloputl__Facts f = facts_of_member(a, &d->salvage.member);
-    struct buf bootstrap = {0};
     err_t err;
 
     if (d->salvage.dir != NULL)
         add_damage(u, &d->salvage, &f);
-    err = (u->options.ends_log ? damaged_end_log(u, d) : OK) ?: list_bootstrap(a, b->first->view, &bootstrap);
-    f.bootstrap = arena_take_text(a, &bootstrap);
+    err = (u->options.ends_log ? damaged_end_log(u, d) : OK) ?: add_bootstrap(a, b->first->view, &f);
+    if (err == OK && f.n_bootstrap_values > 0)
+        err = find_encrypted_secret(b->first->view, &f);
     if (err == OK && u->options.ends_log)
         f.revision = kv_view_revision(b->first->view);
     if (err == OK && u->request == NULL)

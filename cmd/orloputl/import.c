@@ -208,7 +208,7 @@ static err_t import_directory(struct utl *u, const char *dir)
     /* In the order in which k3s chooses. */
     static const struct {
         const char *evidence, *source;
-    } inside[] = {{"etcd/" DIR_WAL_PATH, "etcd"}, {"state.db", "state.db"}};
+    } inside[] = {{"etcd/" DIR_WAL_PATH, "etcd"}, {"state.db", "state.db"}, {"etcd/" DIR_ETCD_DB_PATH, "etcd"}};
 
     for (size_t i = 0; i < ARRAY_LEN(inside); i++)
         if (!contains(dir, "member") && contains(dir, inside[i].evidence))

@@ -83,7 +83,7 @@ struct options options_of_request(struct arena *a, const Orloputl__Request *q)
     return (struct options){.argument = q->file ?: dir.data_dir,
                             .data_dir = m.data_dir ?: dir.data_dir ?: "",
                             .wal_dir = dir.wal_dir ?: "",
-                            .from_wal_dir = "",
+                            .from_wal_dir = q->file_wal_dir ?: "",
                             .name = m.name,
                             .initial_cluster = m.name == NULL ? NULL : text_printf(a, "%s=%s", m.name, m.peer_url),
                             .cluster_token = m.cluster_token,

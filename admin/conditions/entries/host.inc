@@ -177,6 +177,18 @@ CONDITION(K3S_TOKEN_IGNORED, "k3s_token", NOTE, OTHER,
     STEP("Nothing fails now. When you add an agent, set its K3S_TOKEN to the content of "
          "/var/lib/rancher/k3s/server/token. To end this note, remove the token from this server's "
          "/etc/rancher/k3s/config.yaml, or K3S_TOKEN from k3s's service."), LOCAL)
+CONDITION(K3S_KEY_UNDONE, "k3s_key", WARN, OTHER, "k3s has the setting secrets-encryption, but the restored data has no key",
+    STEP("No Secret in that data is encrypted. Remove the setting on every server, also from "
+         "/etc/rancher/k3s/config.yaml.d/orlop-common.yaml, and run `systemctl restart k3s` "
+         "(docs/operate/k3s-encryption.md#go-back-to-before-secrets-encryption)."), LOCAL)
+CONDITION(K3S_KEY_NEEDED, "k3s_key", WARN, OTHER,
+    "the restored data has encrypted Secrets, and neither it nor this host has their key",
+    STEP("Copy that key to {path}, from a server that has used it or from your own copy. Then run "
+         "`systemctl restart k3s` (docs/operate/k3s-encryption.md#if-the-backup-lacks-the-key)."), LOCAL)
+CONDITION(K3S_KEY_UNSAVED, "k3s_key", WARN, OTHER,
+    "k3s has not stored the key of secrets-encryption in its data, so the backup lacks it",
+    STEP("Copy {path} off this host, and keep it with the recovery file. Keep the setting, because k3s needs it to read "
+         "the encrypted Secrets (docs/operate/k3s-encryption.md#if-the-backup-lacks-the-key)."), LOCAL)
 CONDITION(K3S_BYPASSES, "k3s_bypasses", WARN, OTHER, "k3s cannot start with its present settings",
     STEP("It would not use orlop: {reason}. See docs/operate/k3s.md#settings-that-orlop-overrides."), LOCAL)
 CONDITION(K3S_UNCHECKED, "k3s_unchecked", WARN, OTHER,

@@ -12,6 +12,7 @@
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/cluster/token.h"
 #include "cmd/orlopctl/k3s/k3s_quota.h"
+#include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/recover/recover.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
@@ -27,8 +28,9 @@ struct init {
 
 /* --- a new cluster --- */
 
-static struct member_survey survey_new(struct member_setup *ms, const struct provision_file *f)
+static struct member_survey survey_new(struct init *i, const struct provision_file *f)
 {
+    struct member_setup *ms = &i->member;
     struct setup *s = ms->s;
     struct shared_state *state = &s->m.shared;
     struct member_survey survey;
@@ -39,6 +41,8 @@ static struct member_survey survey_new(struct member_setup *ms, const struct pro
         founding_take_provision_file(state, f);
     if (member_setup_wants_k3s(ms, f != NULL && f->with_k3s))
         member_setup_take_k3s(ms);
+    if (ms->source != NULL)
+        k3s_token_match(s, &ms->k3s, i->source.bootstrap);
     survey = member_setup_survey(ms);
     if (ms->with_k3s)
         k3s_quota_announce(s, k3s_brings_data(&ms->k3s));
@@ -137,11 +141,11 @@ static struct init_survey survey_host(struct init *i, const struct provision_fil
         v.point = point_text(s->c, &i->point);
     } else {
         if (line_given(l, "from")) {
-            i->source = init_from_survey(s->c);
+            i->source = init_from_survey(s);
             i->member.source = i->source.path;
             v.source = i->source.text;
         }
-        v.member = survey_new(&i->member, f);
+        v.member = survey_new(i, f);
     }
     v.backup_target = *s->m.shared.backup_target != '\0' ? s->m.shared.backup_target : NULL;
     return v;
@@ -190,6 +194,7 @@ static void run(struct ctl *c, const struct provision_file *f, struct point plan
     s = i.member.s;
     s->founds = s->is_new = s->old == NULL || planned.place != NULL || (recovers && !init_has_recovered(s));
     i.member.restores = s->founds && recovers;
+    i.member.frees_leases = i.member.restores && planned.place == NULL; /* after `recover`, other servers may run */
     i.member.writes_recovery_file = s->founds;
     survey = survey_host(&i, f);
     if (s->founds && f == NULL)

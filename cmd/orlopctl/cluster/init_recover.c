@@ -12,6 +12,8 @@
 #include "cmd/orlopctl/cluster/init_sources.h"
 #include "cmd/orlopctl/cluster/settings.h"
 #include "cmd/orlopctl/host/address.h"
+#include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_encryption.h"
 #include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/recover/old_disk.h"
 #include "cmd/orlopctl/recover/recover.h"
@@ -205,6 +207,10 @@ static void replace_clusters(struct setup *s, const struct point *point)
 static void prepare_k3s_servers(struct setup *s)
 {
     k3s_keys_note_restore(&s->m.shared);
+    setup_note(s, K3S_KEYS_RETURN_NOTE);
+    if (names_point(&s->c->line) && k3s_common_has(&s->m, K3S_ENCRYPTION))
+        setup_note(s, "If that point is from before " K3S_ENCRYPTION " was switched on, k3s starts only once you have "
+                      "removed that setting. The command says so when it has read the data.");
     if (names_point(&s->c->line) && strchr(s->m.shared.predecessors, ',') != NULL)
         setup_note(s, "First run `systemctl stop k3s` on the old servers that still run. If k3s's keys were rotated "
                       "after that point, they would write Secrets that the restored keys do not open.");

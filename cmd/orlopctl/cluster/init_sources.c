@@ -275,6 +275,13 @@ struct point init_choose_point(struct member_setup *ms, const struct point *back
     const char *disk_advice;
     struct point chosen;
 
+    if (is_named && (v->ranking.verdict == RANKING_MEMBER_RUNS || v->ranking.verdict == RANKING_HAS_LEADER))
+        ctl_fail(
+            CTL_ERROR,
+            "nothing was changed: the member %s still runs. To take its cluster back to that point, run `orlopctl "
+            "restore --whole-cluster` there, with --time or --rev. If it has no quorum, stop orlop on every server, "
+            "and repeat this command. To only test the backup, pass --rehearse",
+            v->ranking.cause->name);
     if (ranking_guards(&v->ranking))
         refuse(c, v, backup, NULL);
     survey_own_data(ms, v, backup, is_named);

@@ -15,6 +15,8 @@
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
+#include "cmd/orlopctl/k3s/k3s_elections.h"
+#include "cmd/orlopctl/k3s/k3s_encryption.h"
 #include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
@@ -164,11 +166,18 @@ static void stage_directories(const struct member_setup *ms)
 
 static void match_k3s(const struct member_setup *ms)
 {
-    const char *bootstrap = point_of_staged(ms->s).facts.bootstrap;
+    struct setup *s = ms->s;
+    const Orloputl__Facts data = point_of_staged(s).facts;
+    const char *encryption;
 
-    k3s_token_match(ms->s, &ms->k3s, bootstrap);
+    k3s_token_match(s, &ms->k3s, data.bootstrap);
     if (ms->k3s.db != NULL)
-        k3s_keys_record_import(ms->s, &ms->k3s, bootstrap);
+        k3s_keys_record_import(s, &ms->k3s, data.bootstrap);
+    if (ms->frees_leases)
+        k3s_elections_note_recovery(&s->m.shared, data.revision);
+    encryption = ms->restores ? k3s_encryption_plan(&s->m, &ms->k3s, &data, s->m.shared.k3s_token) : NULL;
+    if (encryption != NULL)
+        printf("Note: %s\n", encryption);
 }
 
 static void unconfigure_k3s(struct setup *s)
@@ -399,7 +408,7 @@ static void print_outcome(const struct member_setup *ms)
         puts("Run `orlopctl k3s-prepare` before each start of k3s, and the same with --started once it is ready.");
     if (!s->has_systemd && ms->k3s.uses_etcd)
         puts("Once k3s runs, remove the finalizers of its etcd from Nodes and ETCDSnapshotFiles; see "
-             "docs/migrate/from-k3s.md#migrate-by-hand.");
+             "docs/migrate/k3s-other-sources.md#remove-the-finalizers-of-embedded-etcd.");
 }
 
 void member_setup_run(struct member_setup *ms, const struct host_plan *plan, void (*run)(void *ctx, int step),

@@ -15,6 +15,7 @@ struct member_setup {
     const char *source; /* the data of `init --from`; NULL: none */
     bool owns_data;     /* the host is no member, but its data directory is this cluster's */
     bool restores;      /* the first data is that of a lost cluster */
+    bool frees_leases;  /* and the controllers of that cluster's k3s have ended with it */
     bool writes_recovery_file;
 };
 

@@ -11,6 +11,7 @@
 #include "cmd/orlopctl/k3s/gateway.h"
 #include "cmd/orlopctl/k3s/k3s_common.h"
 #include "cmd/orlopctl/k3s/k3s_elections.h"
+#include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/restore/recovery_file.h"
@@ -69,6 +70,8 @@ static struct survey_k3s survey_k3s(const struct doctor *d, const struct managed
         .server_unit = k3s->server_unit,
     };
 
+    if (d->survey.site.serving > 0)
+        out.key_fault = k3s_keys_fault(d->c, m, k3s);
     if (!line_given(&d->c->line, "root")) {
         survey_start(d->c, &out);
         out.is_starting &= !migration_is_pending(m); /* the hook holds k3s back until then */
@@ -152,6 +155,8 @@ static void survey_server(struct doctor *d, const struct managed *m, struct surv
 
         out->k3s = survey_k3s(d, m, &k3s);
         kept_find_path(&out->kept, REPORT_KEPT_MIGRATED, ctl_text(d->c, "%s/" K3S_DB_KEPT, k3s.server_dir));
+        for (const char *const *name = WORDS("cred", "tls", "token"); *name != NULL; name++)
+            kept_find_beside(&out->kept, ctl_text(d->c, "%s/%s", k3s.server_dir, *name));
     }
 }
 

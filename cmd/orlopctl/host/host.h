@@ -14,9 +14,10 @@
 #include "cmd/orlopctl/host/call.h"
 #include "cmd/orlopctl/host/local.h"
 
-#define HOST_SCRIPT "/etc/orlop-unfinished.sh"
-#define HOST_STAGED ".staged" /* ends the name of a new file until the commit */
-#define WORDS(...)  ((const char *const[]){__VA_ARGS__, NULL})
+#define HOST_SCRIPT      "/etc/orlop-unfinished.sh"
+#define HOST_STAGED      ".staged" /* ends the name of a new file until the commit */
+#define HOST_BACKDATED_S "86400"   /* a Unix time that is in 1970 in every time zone */
+#define WORDS(...)       ((const char *const[]){__VA_ARGS__, NULL})
 
 /* --- host.c: these act at once --- */
 
@@ -59,6 +60,7 @@ const char *host_movable_data(struct ctl *c,
                               const char *data_dir);        /* that, or its `member` if it is a mount point or a link */
 void host_check_movable(struct ctl *c, const char *path);   /* for a survey; each change above does so too */
 void host_remove(struct host_changes *h, const char *path); /* no later change may create it */
+void host_backdate(struct host_changes *h, const char *path); /* gives that file a time in 1970 */
 void host_enable(struct host_changes *h, const char *unit);
 void host_reenable(struct host_changes *h, const char *unit); /* if it is enabled */
 void host_disable(struct host_changes *h, const char *unit);  /* and stops it now */

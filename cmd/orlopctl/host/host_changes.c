@@ -141,6 +141,15 @@ void host_remove(struct host_changes *h, const char *path)
         add(h, (struct host_change){.kind = REMOVE, .path = path});
 }
 
+void host_backdate(struct host_changes *h, const char *path)
+{
+    const char *word = shell_word(&h->c->arena, path);
+
+    add(h, (struct host_change){.kind = COMMAND,
+                                .path = path,
+                                .command = ctl_text(h->c, "touch -d @" HOST_BACKDATED_S " %s; sync %s", word, word)});
+}
+
 /* --- units --- */
 
 /* systemctl also succeeds for a static unit, which has no [Install] section. */

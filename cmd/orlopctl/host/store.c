@@ -1,18 +1,37 @@
 #include "cmd/orlopctl/host/store.h"
 
 #include "cmd/orlopctl/host/members.h"
+#include "proto/reason.h"
 
 #define TURN_PREFIX "/orlop/turn/"
 
-static struct orlop_client *connect_to(struct ctl *c, const struct managed *m)
+/* k3s dials loopback, which also works if the host has lost its address, or its name does not resolve. */
+struct orlop_client *store_connect(struct ctl *c, const struct managed *m)
 {
-    return members_client(c, m, members_endpoints(m, m->address));
+    const char *own = local_own_address(c, m), *all = members_endpoints(m, m->address);
+
+    if (strcmp(own, m->address) != 0)
+        all = ctl_text(c, "%s,%s", managed_url(&c->arena, own, MANAGED_CLIENT_PORT), all);
+    return members_client(c, m, all);
+}
+
+const char *store_why_down(struct ctl *c, const struct managed *m)
+{
+    struct orlop_request *get = orlop_get(store_connect(c, m), orlop_str("health"));
+    struct orlop_reply *reply = orlop_call(orlop_with(get, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    const enum orlop_code code = orlop_code(reply);
+    const char *why = ctl_text(c, "%s", orlop_text(reply));
+
+    orlop_reply_free(reply);
+    if (reason_of(why) == REASON_HANDSHAKE_FAILED || reason_of(why) == REASON_CERTIFICATE_EXPIRED)
+        return NULL;
+    return code == ORLOP_UNAVAILABLE || code == ORLOP_DEADLINE_EXCEEDED ? why : NULL;
 }
 
 static const Etcdserverpb__RangeResponse *read_prefix(struct ctl *c, const struct managed *m, const char *prefix,
                                                       const char **why)
 {
-    return ctl_try(c, orlop_with(orlop_get(connect_to(c, m), orlop_str(prefix)), ORLOP_PREFIX, 1),
+    return ctl_try(c, orlop_with(orlop_get(store_connect(c, m), orlop_str(prefix)), ORLOP_PREFIX, 1),
                    &etcdserverpb__range_response__descriptor, why);
 }
 
@@ -62,7 +81,7 @@ static struct orlop_request *if_held(struct orlop_client *client, struct orlop_b
 const char *store_take_turn(struct ctl *c, const struct managed *m, const char *task, int64_t ttl_s)
 {
     const struct orlop_bytes key = orlop_str(ctl_text(c, TURN_PREFIX "%s", task));
-    struct orlop_client *client = connect_to(c, m);
+    struct orlop_client *client = store_connect(c, m);
     const Etcdserverpb__TxnResponse *taken;
     const char *why;
     const Etcdserverpb__LeaseGrantResponse *lease =
@@ -80,7 +99,7 @@ const char *store_take_turn(struct ctl *c, const struct managed *m, const char *
 void store_end_turn(struct ctl *c, const struct managed *m, const char *task)
 {
     const struct orlop_bytes key = orlop_str(ctl_text(c, TURN_PREFIX "%s", task));
-    struct orlop_client *client = connect_to(c, m);
+    struct orlop_client *client = store_connect(c, m);
     const char *why; /* after a failure, the lease ends the turn */
 
     (void)ctl_try(c, orlop_txn_then(if_held(client, key, ORLOP_EQUAL, m->name), orlop_delete(client, key)),

@@ -4,6 +4,9 @@
 
 #include "cmd/orlopctl/host/local.h"
 
+struct orlop_client *store_connect(struct ctl *c, const struct managed *m); /* it replaces c->client */
+/* Why no member is reachable or has a leader. NULL: one serves, or a request fails for another reason. */
+const char *store_why_down(struct ctl *c, const struct managed *m);
 /* The keys with this prefix that have a value, with spaces between them. NULL: see *why. */
 const char *store_keys(struct ctl *c, const struct managed *m, const char *prefix, const char **why);
 const char *store_require_keys(struct ctl *c, const struct managed *m, const char *prefix); /* or ends the program */

@@ -114,7 +114,7 @@ void hand_back_stage_steps(struct setup *s, const struct k3s *k, const char *way
         s->c,
         "Do not start k3s before step 2 has succeeded: it would create an empty cluster.\n"
         "  1. %s run `orlopctl leave --force`.\n"
-        "  2. Here, remove any `server` from k3s's settings. Then run this, with the flags and K3S_ variables "
+        "  2. Here, remove any `server`%s from k3s's settings. Then run this, with the flags and K3S_ variables "
         "of k3s's unit:\n\n"
         "       %s\n\n"
         "  3. If k3s's settings have a token, make it that one. Run `systemctl enable --now k3s`.\n"
@@ -124,7 +124,8 @@ void hand_back_stage_steps(struct setup *s, const struct k3s *k, const char *way
         "If step 2 fails, you can return to orlop. On every server, move k3s's server/db away if it exists, move "
         "back what\n"
         "`leave` has set aside, and run `init`, which waits for the other servers:\n\n%s  orlopctl init --k3s\n",
-        s->has_systemd ? "On every other server," : "On every server, stop the member and", reset_command(s, k),
+        s->has_systemd ? "On every other server," : "On every server, stop the member and",
+        k->etcd_wal_dir != NULL ? " and the etcd-arg wal-dir, which has an outdated WAL," : "", reset_command(s, k),
         managed_host(&s->c->arena, s->m.address), way_back);
 
     local_write(hand_back_path(s, k, ".part/out/steps.txt"), steps, 0600);

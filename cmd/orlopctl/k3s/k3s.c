@@ -11,6 +11,7 @@
 #include "cmd/orlopctl/k3s/k3s_elections.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/k3s/migration.h"
+#include "server/dir/layout.h"
 
 enum { TOKEN_BYTES = 24 };
 
@@ -23,25 +24,46 @@ const char *k3s_agent_message(struct ctl *c, const struct k3s *k)
     return condition_message(&c->arena, &agent, &installation_by_init);
 }
 
-/* Only an SQL database needs the import by hand. */
 static void refuse_endpoint(const struct setup *s, const struct k3s *k)
 {
     const char *endpoint = variables_get(&k->settings, "datastore-endpoint");
 
-    if (text_after(endpoint, "http://") == NULL && text_after(endpoint, "https://") == NULL)
+    if (!k3s_is_on(k, "datastore-endpoint"))
         return;
     if (!s->founds || !s->is_new || line_given(&s->c->line, "recover"))
         ctl_fail(CTL_ERROR, "k3s has a datastore-endpoint of its own. Stop k3s, remove all its datastore-* settings, "
                             "and repeat this command");
+    if (text_after(endpoint, "http://") == NULL && text_after(endpoint, "https://") == NULL)
+        ctl_fail(CTL_ERROR,
+                 "k3s has a datastore-endpoint of its own. Import its data with `orloputl import`, and pass the "
+                 "result to `orlopctl init --k3s --from`. See docs/migrate/from-k3s.md#migrate-by-hand");
     ctl_fail(CTL_ERROR,
              "k3s has a datastore-endpoint of its own. To move its data into the new cluster:\n"
              "  1. Run `systemctl stop k3s` on every server.\n"
-             "  2. Stop that orlop or etcd, and disable its service. If it runs on other hosts, first save its data "
-             "with\n     `orlopctl --endpoints URL snapshot save FILE`.\n"
+             "  2. If that orlop or etcd has several members, or runs on another host, save its data with\n"
+             "     `orlopctl --endpoints LEADER-URL snapshot save FILE`. Then stop it, and disable its service.\n"
              "  3. Remove the datastore-* settings from k3s's configuration, unit and K3S_ variables. Do not start "
              "k3s.\n"
-             "  4. Run `orlopctl init --k3s --from SOURCE`, with that store's data directory or the snapshot.\n"
+             "  4. Run `orlopctl init --k3s --from SOURCE`, with the snapshot or the only member's data directory.\n"
              "See docs/migrate/k3s-endpoint.md");
+}
+
+/* etcd-arg can put both parts of etcd's data on other disks. */
+static void check_embedded_etcd(const struct setup *s, const struct k3s *k)
+{
+    const char *data_dir = k3s_argument(k, "etcd-arg", "data-dir");
+    const char *wal_dir = k->etcd_wal_dir ?: ctl_text(s->c, "%s/" DIR_WAL_PATH, k->source ?: "");
+
+    if (k->uses_etcd && !local_exists(wal_dir))
+        ctl_fail(CTL_ERROR,
+                 "k3s's etcd has a database in %s, but its WAL %s is missing. Mount that disk, or correct `etcd-arg: "
+                 "wal-dir`",
+                 k->source, wal_dir);
+    if (s->is_new && data_dir != NULL && !k3s_brings_data(k) && local_exists(k3s_path(s->c, k, data_dir)))
+        ctl_fail(CTL_ERROR,
+                 "k3s's etcd has its data in %s, by `etcd-arg: data-dir`. To migrate it, follow "
+                 "docs/migrate/from-k3s.md#migrate-by-hand. If you do not need it, remove that setting",
+                 data_dir);
 }
 
 /* For a cluster that was founded without --k3s, and that k3s may have used as its own datastore-endpoint. */
@@ -69,8 +91,9 @@ static void check_data_and_token(struct setup *s, const struct k3s *k)
     if (k->refusal != NULL)
         ctl_fail(CTL_ERROR,
                  "cannot configure this k3s: %s. Change that, or pass --k3s=false and follow "
-                 "docs/migrate/from-k3s.md#migrate-by-hand",
+                 "docs/migrate/k3s-other-sources.md#a-k3s-that-init-refuses",
                  k->refusal);
+    check_embedded_etcd(s, k);
     if (k->external != NULL && k->db != NULL)
         ctl_fail(CTL_ERROR,
                  "k3s has a datastore of its own in %s. If its data is in %s, stop k3s and move that directory away; "

@@ -13,8 +13,9 @@
     "@(secrets-encryption?(-provider)|cluster-@(cidr|dns|domain)|service-cidr|egress-selector-mode|"                   \
     "flannel-@(backend|external-ip|ipv6-masq)|embedded-registry|supervisor-metrics|"                                   \
     "disable?(-@(cloud-controller|helm-controller|network-policy|kube-proxy)))"
-#define COMMON_SETTINGS "@(agent-token|" PUBLIC_SETTINGS ")"
-#define DROP_IN_KEYS    "@(agent-token-file|" PUBLIC_SETTINGS ")?(+)"
+#define COMMON_SETTINGS  "@(agent-token|" PUBLIC_SETTINGS ")"
+#define COMMON_VARIABLES "K3S_FLANNEL_" /* how they begin. They have no flag, so no drop-in can set them */
+#define DROP_IN_KEYS     "@(agent-token-file|" PUBLIC_SETTINGS ")?(+)"
 
 #define FILE_HEAD                                                                                                      \
     "# All k3s servers need equal values for these settings, so orlopctl copied them here for k3s's first start.\n"    \
@@ -62,6 +63,8 @@ static struct variables own_settings(const struct k3s *k)
     VARIABLES_EACH(e, &k->settings, "")
         if (fnmatch(COMMON_SETTINGS, e->key, FNM_EXTMATCH) == 0 && k3s_is_on(k, e->key))
             set_normal(&own, e->key, e->value);
+    VARIABLES_EACH(e, &k->environment, COMMON_VARIABLES)
+        set_normal(&own, e->key, e->value);
     return own;
 }
 
@@ -181,7 +184,7 @@ static struct variables settings_to_copy(const struct managed *m, const struct k
     if (!k->is_first_start)
         return missing;
     VARIABLES_EACH(e, &common, "")
-        if (!has(&k->settings, e->key) && !has(&k->elsewhere, e->key))
+        if (!has(&k->settings, e->key) && !has(&k->elsewhere, e->key) && text_after(e->key, COMMON_VARIABLES) == NULL)
             variables_set(&missing, e->key, e->value);
     if (!has(&k->replaced, "disable") && !has(&k->copies, "disable") && !has(&k->copies, "disable+"))
         variables_set(
@@ -252,6 +255,21 @@ void k3s_common_forget(struct managed *m)
     shared_set(&m->shared, record_key(m, m->name), "");
 }
 
+bool k3s_common_has(const struct managed *m, const char *setting)
+{
+    const struct variables common = cluster_settings(m);
+
+    return has(&common, setting);
+}
+
+void k3s_common_drop(struct managed *m, const char *setting)
+{
+    struct variables common = cluster_settings(m);
+
+    variables_set(&common, setting, "");
+    shared_set(&m->shared, SHARED_K3S_SETTINGS, encode(common));
+}
+
 struct variables k3s_common_chosen(const struct managed *m, const struct shared_state *state)
 {
     const struct variables given = decode(m->arena, state->k3s_settings);
@@ -276,11 +294,11 @@ bool k3s_common_is_component(const char *setting)
 
 /* --- the plan --- */
 
-/* Another list of components does not break a server. */
+/* Another list of components does not break a server. Only the user can set a variable, perhaps with k3s's installer. */
 static void refuse_conflicts(struct variables different)
 {
     VARIABLES_EACH(e, &different, "")
-        if (strcmp(e->key, "disable") != 0)
+        if (strcmp(e->key, "disable") != 0 && text_after(e->key, COMMON_VARIABLES) == NULL)
             ctl_fail(CTL_ERROR,
                      "k3s on this host has another value for %s than the cluster's servers. Remove that setting here, "
                      "and k3s gets the cluster's",

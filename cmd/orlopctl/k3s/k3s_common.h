@@ -14,6 +14,8 @@ void k3s_common_prepare(struct ctl *c, const struct managed *m, const struct k3s
 void k3s_common_record(struct managed *m, const struct k3s *k);                       /* in m->shared */
 void k3s_common_forget(struct managed *m);                                            /* this server's record */
 bool k3s_common_is_recorded(const struct managed *m);                                 /* by any server */
+bool k3s_common_has(const struct managed *m, const char *setting);                    /* among the cluster's */
+void k3s_common_drop(struct managed *m, const char *setting); /* from those, so that no new server gets it */
 /* The settings in which that server's last start differed from the cluster's, each after a space. */
 const char *k3s_common_differences(const struct managed *m, const char *name);
 /* Those of the settings in `state` that are not k3s's defaults. */

@@ -1,10 +1,14 @@
 #include "cmd/orlopctl/k3s/k3s_elections.h"
 
+#include <inttypes.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/address.h"
 #include "cmd/orlopctl/host/members.h"
+#include "cmd/orlopctl/host/store.h"
 #include "cmd/orlopctl/objects/readable.h"
 
 #define LEASES         "/registry/leases/kube-system/"
@@ -68,6 +72,19 @@ const char *k3s_elections_slow_server(const struct managed *m)
     return NULL;
 }
 
+void k3s_elections_note_recovery(struct shared_state *state, int64_t revision)
+{
+    shared_set(state, SHARED_K3S_RECOVERED, text_printf(state->arena, "%s %" PRId64, state->id, revision));
+}
+
+/* 0: the data is not from `init --recover`. A later restore changes the ID. */
+static int64_t recovered_revision(const struct managed *m)
+{
+    const char *recorded = shared_get(&m->shared, SHARED_K3S_RECOVERED);
+
+    return strtoll(text_after(recorded, text_printf(m->arena, "%s ", m->shared.id)) ?: "0", NULL, 10);
+}
+
 /* --- the Leases --- */
 
 /* NULL: the value is no readable Lease, as when it is encrypted. "": its holder has given it up. */
@@ -118,21 +135,23 @@ static bool release(struct ctl *c, const struct managed *m, const struct control
     const char *why, *holder;
     const Etcdserverpb__RangeResponse *found =
         ctl_try(c, orlop_get(c->client, key), &etcdserverpb__range_response__descriptor, &why);
+    bool is_orphan;
 
     if (found == NULL || found->n_kvs == 0)
         return found != NULL;
     holder = holder_of(c, bytes_of(found->kvs[0]->value.data, found->kvs[0]->value.len));
-    if (holder == NULL || *holder == '\0')
-        return holder != NULL;
-    return is_of_this_host(c, m, holder) && !still_runs(c, m, controller) &&
-           delete_if_unchanged(c, key, found->kvs[0]->mod_revision);
+    if (holder != NULL && *holder == '\0')
+        return true;
+    is_orphan =
+        found->kvs[0]->mod_revision <= recovered_revision(m) || (holder != NULL && is_of_this_host(c, m, holder));
+    return is_orphan && !still_runs(c, m, controller) && delete_if_unchanged(c, key, found->kvs[0]->mod_revision);
 }
 
 static bool release_all(struct ctl *c, const struct managed *m)
 {
     bool are_free = true;
 
-    (void)members_client(c, m, members_endpoints(m, m->address));
+    (void)store_connect(c, m);
     for (size_t i = 0; i < ARRAY_LEN(controllers); i++)
         are_free &= release(c, m, &controllers[i]);
     return are_free;
@@ -149,9 +168,14 @@ static bool is_only_server(const struct managed *m)
     return strchr(managed_members_with_self(m), ',') == NULL;
 }
 
-/* Settings that cannot be read may have some. */
-static bool has_own_election_settings(const struct k3s *k)
+/* Settings that cannot be read may have some. A flag would override the scheduler's own file. */
+static bool has_own_election_settings(struct ctl *c, const struct k3s *k)
 {
+    const char *config = k3s_argument(k, "kube-scheduler-arg", "config");
+    const char *text = config == NULL ? "" : whole_file_text(&c->arena, k3s_path(c, k, config));
+
+    if (text == NULL || strstr(text, "leaderElection") != NULL)
+        return true;
     VARIABLES_EACH(e, &k->settings, "kube-")
         if (strstr(e->value, "leader-elect") != NULL)
             return true;
@@ -179,7 +203,7 @@ static void write_long_periods(struct ctl *c)
 void k3s_elections_prepare(struct ctl *c, struct managed *m, const struct k3s *k, bool cluster_responds)
 {
     const bool are_free = cluster_responds && release_all(c, m);
-    const bool gets_long_periods = are_free && is_only_server(m) && !has_own_election_settings(k);
+    const bool gets_long_periods = are_free && is_only_server(m) && !has_own_election_settings(c, k);
 
     if (gets_long_periods) {
         write_long_periods(c);

@@ -5,7 +5,8 @@
  *
  * Three of the Leases have a new holder at each start, which would wait until the old one has expired. So those of this
  * host's previous k3s are deleted first. A holder is HOSTNAME_UUID, and each server records its host name in
- * SHARED_K3S_HOST, because two servers may have the same. */
+ * SHARED_K3S_HOST, because two servers may have the same. After `init --recover`, so are those of any host that have not
+ * been renewed since, because their cluster is lost. */
 #ifndef ORLOP_CMD_ORLOPCTL_K3S_K3S_ELECTIONS_H
 #define ORLOP_CMD_ORLOPCTL_K3S_K3S_ELECTIONS_H
 
@@ -14,6 +15,7 @@
 
 /* Before each start of k3s. Without a response of the cluster, the periods are k3s's own. */
 void k3s_elections_prepare(struct ctl *c, struct managed *m, const struct k3s *k, bool cluster_responds);
+void k3s_elections_note_recovery(struct shared_state *state, int64_t revision); /* of the recovered data */
 void k3s_elections_remove(struct setup *s); /* the settings, and this server's record in s->m.shared */
 /* The server whose k3s has last started with the long periods; NULL: none. */
 const char *k3s_elections_slow_server(const struct managed *m);

@@ -59,6 +59,11 @@ static void carry_arguments(struct setup *s, const struct k3s *k)
 
         if (value != NULL && fnmatch(carried, flag, FNM_EXTMATCH) == 0)
             carry_flag(s, flag, value);
+        else if (strcmp(flag, "wal-dir") == 0 && k->etcd_wal_dir != NULL)
+            setup_note(s, ctl_text(s->c,
+                                   "The import reads etcd's WAL in %s, and a rollback needs it there. orlop keeps its "
+                                   "own WAL with its data, unless you set ETCD_WAL_DIR in %s.",
+                                   k->etcd_wal_dir, managed_path(&s->m, "member.env")));
         else
             setup_note(s, ctl_text(s->c, "etcd-arg %s is not carried over. If you need it, set it in %s.", flag,
                                    managed_path(&s->m, "member.env")));

@@ -1,12 +1,15 @@
 #include "cmd/orlopctl/k3s/k3s_keys.h"
 
-#include "base/json/read.h"
 #include "base/os/whole_file.h"
 #include "cmd/orlopctl/host/store.h"
+#include "cmd/orlopctl/k3s/k3s_encryption.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 
-/* Those of which /bootstrap has a copy. */
-#define STORED_FILES "{cred/{passwd,ipsec.psk,encryption-*.json},tls/{*-ca.crt,*-ca.key,service.key,etcd/*-ca.*}}"
+/* Those of which /bootstrap has a copy. The owner may keep others beside them, such as oidc-ca.crt. */
+#define CAS "{client,request-header,server}-ca"
+#define STORED_FILES                                                                                                   \
+    "/{cred/{passwd,ipsec.psk,encryption-{config,state}.json},"                                                        \
+    "tls/{" CAS ".crt," CAS ".key,service.key,etcd/{peer,server}-ca.{crt,key}}}"
 
 enum { MARK_BYTES = 8 };
 
@@ -40,7 +43,7 @@ static const char *digest_of(struct ctl *c, const struct k3s *k, const char *boo
     struct buf all = {0};
 
     buf_append_str(&all, bootstrap);
-    for (char **path = local_glob_in(&c->arena, k->server_dir, "/" STORED_FILES); *path != NULL; path++)
+    for (char **path = local_glob_in(&c->arena, k->server_dir, STORED_FILES); *path != NULL; path++)
         buf_printf(&all, "%s\n%s\n", *path + strlen(k->server_dir), whole_file_text(&c->arena, *path) ?: "");
     return text_sha256(&c->arena, bytes_str(arena_take_text(&c->arena, &all)));
 }
@@ -64,13 +67,42 @@ static void set_aside(struct ctl *c, struct host_changes *commit, const char *pa
     }
 }
 
+/* It follows links, because k3s would write through them. */
+static void copy_aside(struct ctl *c, struct host_changes *commit, const char *dir)
+{
+    const char *to = whole_file_aside_name(&c->arena, dir), *staged;
+
+    if (!local_exists(dir))
+        return;
+    staged = commit != NULL ? host_replace(commit, to) : ctl_text(c, "%s" HOST_STAGED, to);
+    local_remove(staged);
+    host_run(WORDS("cp", "-RLp", dir, staged));
+    for (char **path = local_glob_in(&c->arena, staged, "{/*/*,/*,/}"); *path != NULL; path++)
+        host_run(WORDS("sync", *path));
+    if (commit == NULL)
+        local_move(staged, to);
+    printf("Copied %s to %s, because k3s will replace its keys with those of the data.\n", dir, to);
+}
+
+static void backdate(struct host_changes *commit, const char *path)
+{
+    if (commit != NULL) {
+        host_backdate(commit, path);
+    } else {
+        host_run(WORDS("touch", "-d", "@" HOST_BACKDATED_S, path));
+        host_run(WORDS("sync", path));
+    }
+}
+
 /* `token` opens the data. */
 static void make_fit(struct ctl *c, struct host_changes *commit, const struct k3s *k, const char *token)
 {
     const char *path = ctl_text(c, "%s/token", k->server_dir);
 
-    set_aside(c, commit, ctl_text(c, "%s/cred", k->server_dir));
-    set_aside(c, commit, ctl_text(c, "%s/tls", k->server_dir));
+    copy_aside(c, commit, ctl_text(c, "%s/cred", k->server_dir));
+    copy_aside(c, commit, ctl_text(c, "%s/tls", k->server_dir));
+    for (char **stored = local_glob_in(&c->arena, k->server_dir, STORED_FILES); *stored != NULL; stored++)
+        backdate(commit, *stored);
     /* Without the file, k3s gets its token from orlop's drop-in, which a rollback removes. */
     if ((*k->used_token == '\0' && commit == NULL) || k3s_same_password(k->used_token, token))
         return;
@@ -85,22 +117,47 @@ void k3s_keys_note_restore(struct shared_state *state)
     shared_set(state, SHARED_K3S_REPLACED, issue_secret(state->arena, MARK_BYTES));
 }
 
-/* Without a response or the token, the next start tries again. An empty /bootstrap gets this server's files. */
-void k3s_keys_prepare(struct ctl *c, const struct managed *m, const struct k3s *k)
+static bool has_missed_restore(struct ctl *c, const struct managed *m)
 {
-    const char *replaced = shared_get(&m->shared, SHARED_K3S_REPLACED), *bootstrap, *token, *why;
+    return strcmp(shared_get(&m->shared, SHARED_K3S_REPLACED), read_record(c).replaced) != 0;
+}
 
-    if (strcmp(replaced, read_record(c).replaced) == 0 || k->refusal != NULL || k->uses_etcd)
-        return;
-    bootstrap = store_digests(c, m, K3S_BOOTSTRAP, &why);
-    if (bootstrap == NULL)
-        return;
-    token = k3s_token_for(m, k, bootstrap);
-    if (token == NULL && *bootstrap != '\0')
-        return;
-    if (token != NULL && !is_known_to_fit(c, k, bootstrap))
+/* NULL: k3s may not use the cluster, or that does not respond. */
+static const char *bootstrap_of_cluster(struct ctl *c, const struct managed *m, const struct k3s *k)
+{
+    const char *why;
+
+    return k->refusal != NULL || k->uses_etcd ? NULL : store_digests(c, m, K3S_BOOTSTRAP, &why);
+}
+
+/* Without a response or the token, or after a refusal, the next start tries again. An empty /bootstrap gets this server's
+ * files. */
+const char *k3s_keys_prepare(struct ctl *c, const struct managed *m, const struct k3s *k)
+{
+    const char *bootstrap = has_missed_restore(c, m) ? bootstrap_of_cluster(c, m, k) : NULL;
+    const char *token = bootstrap == NULL ? NULL : k3s_token_for(m, k, bootstrap);
+
+    if (bootstrap == NULL || (token == NULL && *bootstrap != '\0'))
+        return NULL;
+    if (token != NULL && !is_known_to_fit(c, k, bootstrap)) {
+        const struct condition fault = k3s_encryption_fault(c, m, k, token, true);
+
+        if (fault.id != CONDITION_NONE && fault.id != CONDITION_K3S_KEY_UNSAVED)
+            return condition_message(&c->arena, &fault, &installation_by_init);
         make_fit(c, NULL, k, token);
-    write_record(c, (struct record){replaced, digest_of(c, k, bootstrap)});
+    }
+    write_record(c, (struct record){shared_get(&m->shared, SHARED_K3S_REPLACED), digest_of(c, k, bootstrap)});
+    return NULL;
+}
+
+struct condition k3s_keys_fault(struct ctl *c, const struct managed *m, const struct k3s *k)
+{
+    const char *bootstrap = k3s_is_on(k, K3S_ENCRYPTION) ? bootstrap_of_cluster(c, m, k) : NULL;
+    const char *token = bootstrap == NULL ? NULL : k3s_token_for(m, k, bootstrap);
+
+    if (token == NULL)
+        return (struct condition){0};
+    return k3s_encryption_fault(c, m, k, token, has_missed_restore(c, m) && !is_known_to_fit(c, k, bootstrap));
 }
 
 /* If a restore has come during the start, k3s has checked its files against other data. */
@@ -123,25 +180,30 @@ void k3s_keys_record_import(struct setup *s, const struct k3s *k, const char *bo
 
 /* Only an import reads SQLite. Its result lies beside k3s's data, because orlop's disk may be why the user goes back.
  * NULL: see u->message. */
-static const char *bootstrap_of_old_datastore(struct setup *s, const struct k3s *k, struct orloputl *u)
+static const Orloputl__Facts *read_old_datastore(struct setup *s, const struct k3s *k, struct orloputl *u)
 {
     const char *scratch = host_stage(ctl_text(s->c, "%s/" K3S_DB_KEPT ".part", k->server_dir));
-    const bool is_read = orloputl_run(u, WORDS("import", "--data-dir", scratch, "--initial-cluster-token",
-                                               s->m.shared.id, "--", k->kept_source)) == ORLOPUTL_OK &&
-                         orloputl_run(u, WORDS("describe", "--", scratch)) == ORLOPUTL_OK;
-    struct json_object *facts = json_read(bytes_str(u->out));
-    const char *bootstrap = ctl_text(s->c, "%s", json_as_text(json_get(facts, "bootstrap")) ?: "");
+    Orloputl__Member member = {
+        .data_dir = scratch, .name = s->m.name, .peer_url = setup_peer_url(s), .cluster_token = s->m.shared.id};
+    const Orloputl__Request import = {.operation = ORLOPUTL__OPERATION__IMPORT,
+                                      .member = &member,
+                                      .file = k->kept_source,
+                                      .file_wal_dir = k->etcd_wal_dir};
+    const Orloputl__Request describe = {.operation = ORLOPUTL__OPERATION__DESCRIBE_DIR,
+                                        .dir = &(Orloputl__Dir){.data_dir = scratch}};
+    Orloputl__Result result;
+    const bool is_read = call_for(u, import, &result) == ORLOPUTL_OK && call_for(u, describe, &result) == ORLOPUTL_OK;
 
-    json_read_free(facts);
     host_end_if_interrupted();
     local_remove(scratch);
-    return is_read ? bootstrap : NULL;
+    return is_read ? result.facts : NULL;
 }
 
 void k3s_keys_roll_back(struct setup *s, const struct k3s *k)
 {
     struct orloputl u = host_orloputl();
-    const char *bootstrap = bootstrap_of_old_datastore(s, k, &u), *token;
+    const Orloputl__Facts *old = read_old_datastore(s, k, &u);
+    const char *bootstrap = old == NULL ? NULL : old->bootstrap, *token;
 
     if (bootstrap == NULL)
         fprintf(stderr,
@@ -162,6 +224,7 @@ void k3s_keys_roll_back(struct setup *s, const struct k3s *k)
                  "Remove `token`, `token-file` and K3S_TOKEN from k3s's configuration and unit, run `systemctl "
                  "daemon-reload`, and repeat this command. It puts the right token into %s/token",
                  k->server_dir);
+    k3s_encryption_warn_of_rollback(s->c, k, old, token);
     if (!is_known_to_fit(s->c, k, bootstrap) || !k3s_same_password(k->used_token, token))
         make_fit(s->c, &s->changes, k, token);
 }

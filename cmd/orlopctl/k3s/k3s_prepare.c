@@ -1,6 +1,8 @@
 /* orlopctl k3s-prepare: the hooks that k3s.service runs before and after each start.
  *
- * A hook that cannot do its job says so, but prevents the start only if k3s would not get orlop's endpoint. */
+ * The first one waits while the cluster is down, because k3s could not start then, and would later find the Leases of its
+ * last run. A hook that cannot do its job for another reason says so. It prevents the start only if k3s would not get
+ * orlop's endpoint, or would use a key that the restored data lacks. */
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -21,6 +23,10 @@
 #include "cmd/orlopctl/k3s/migration.h"
 
 enum { FIRST_START_S = 180 }; /* after that, another server may go first */
+enum { REMINDER_MS = 60000 };
+enum { HOOK_MUST_WAIT = 75, HOOK_REFUSES }; /* exit statuses of a hook's process, beside those of enum ctl_exit */
+
+enum hook { BEFORE_START, BEFORE_START_QUIETLY, AFTER_START };
 
 /* In an arena of its own, because a migration may wait for days. */
 static bool can_name_founder(struct ctl *c)
@@ -46,17 +52,30 @@ static void await_first_data(struct ctl *c)
             (void)migration_decide(c, local_load(c));
 }
 
+/* A k3s with another datastore may not need the cluster. */
+static void end_if_cluster_is_down(struct ctl *c, const struct k3s *k3s, bool is_quiet)
+{
+    const char *why = k3s->uses_etcd || k3s_is_on(k3s, "datastore-endpoint") ? NULL : store_why_down(c, local_load(c));
+
+    if (why == NULL)
+        return;
+    if (!is_quiet)
+        fprintf(stderr, "Waiting until a member of orlop is reachable and has a leader: %s. Run `orlopctl doctor`.\n",
+                why);
+    ctl_end(c, HOOK_MUST_WAIT);
+}
+
 /* Servers that start together on an empty store would each create their own CAs, and would miss the settings of the
- * first. Returns the bootstrap keys, or NULL if the cluster does not respond. */
-static const char *await_first_server(struct ctl *c, struct managed *m, const struct k3s *k3s)
+ * first. Returns the bootstrap keys, or NULL if they cannot be read. */
+static const char *await_first_server(struct ctl *c, struct managed *m, const struct k3s *k3s, bool is_quiet)
 {
     for (bool told = false;; told = true) {
         const char *why, *keys = store_keys(c, m, K3S_BOOTSTRAP, &why);
 
         if (k3s->is_first_start)
             (void)members_sync(c, m);
-        if (keys == NULL && k3s->is_first_start)
-            fprintf(stderr, "Warning: k3s may lack the cluster's newest token and settings: %s\n", why);
+        if (keys == NULL)
+            fprintf(stderr, "Warning: cannot prepare k3s's token, keys and Leases. Run `orlopctl doctor`: %s\n", why);
         if (keys == NULL || k3s->program == NULL ||
             (*keys != '\0' && (!k3s->is_first_start || k3s_common_is_recorded(m))))
             return keys;
@@ -66,6 +85,7 @@ static const char *await_first_server(struct ctl *c, struct managed *m, const st
         if (!told)
             fprintf(stderr, "Waiting, because the first k3s must start alone: %s.\n", why);
         sleep(1);
+        end_if_cluster_is_down(c, k3s, is_quiet);
     }
 }
 
@@ -86,20 +106,33 @@ static const char *provide_token_file(const struct managed *m, const char *token
     return "k3s-token-of-data";
 }
 
+/* The survey is repeated, because k3s may just have got the cluster's settings. */
+static void prepare_keys(struct ctl *c, const struct managed *m)
+{
+    const struct k3s k3s = k3s_survey(c);
+    const char *why = k3s_keys_prepare(c, m, &k3s);
+
+    if (why == NULL)
+        return;
+    fprintf(stderr, "Error: k3s must not start: %s.\n", why);
+    ctl_end(c, HOOK_REFUSES);
+}
+
 /* k3s reads its endpoints only when it starts, and its uninstaller deletes the drop-in. */
-static void before_start(struct ctl *c)
+static void before_start(struct ctl *c, bool is_quiet)
 {
     struct managed *m;
     struct k3s k3s;
     const char *keys, *token;
 
     await_first_data(c);
-    gateway_restart_if_outdated(c);
-    m = local_load(c);
     k3s = k3s_survey(c);
+    end_if_cluster_is_down(c, &k3s, is_quiet);
+    m = local_load(c); /* a member that has just come up may have learnt of a restore */
+    keys = await_first_server(c, m, &k3s, is_quiet);
+    gateway_restart_if_outdated(c);
     if (k3s.is_first_start)
         local_write(local_path(c, K3S_FIRST_START_FILE), "k3s has not started successfully on this host yet.\n", 0644);
-    keys = await_first_server(c, m, &k3s);
     token = choose_token(m, &k3s, keys);
     local_write(local_path(c, K3S_DROP_IN), k3s_drop_in(c, m, &k3s, provide_token_file(m, token)), 0644);
     if (k3s_token_is_overridden(&k3s, token))
@@ -118,7 +151,7 @@ static void before_start(struct ctl *c)
     if (k3s.uses_etcd)
         fprintf(stderr, "Warning: k3s prefers its embedded etcd in %s to orlop. Run `orlopctl doctor`.\n", k3s.source);
     if (keys != NULL)
-        k3s_keys_prepare(c, m, &k3s);
+        prepare_keys(c, m);
     k3s_elections_prepare(c, m, &k3s, keys != NULL);
 }
 
@@ -141,18 +174,36 @@ static void after_start(struct ctl *c)
     k3s_keys_record(c, m, &k3s);
 }
 
-/* In a process of its own, because any error ends that. */
-static bool hook_succeeds(struct ctl *c, void (*hook)(struct ctl *c))
+/* In a process of its own, because any error ends that. Returns its exit status. */
+static int run_hook(struct ctl *c, enum hook hook)
 {
     const pid_t pid = fork();
-    int status = -1;
+    int status;
 
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM); /* k3s.service has KillMode=process */
-        hook(c);
+        host_begin(c);
+        if (hook == AFTER_START)
+            after_start(c);
+        else
+            before_start(c, hook == BEFORE_START_QUIETLY);
         ctl_end(c, CTL_OK);
     }
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+    return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : CTL_ERROR;
+}
+
+/* Each try reads the managed directory again, because a recovery or a join may have replaced it. */
+static int run_when_cluster_is_up(struct ctl *c)
+{
+    for (int64_t remind_ms = 0;; sleep(1)) {
+        const bool is_quiet = ctl_now_ms() < remind_ms;
+        const int status = run_hook(c, is_quiet ? BEFORE_START_QUIETLY : BEFORE_START);
+
+        if (status != HOOK_MUST_WAIT)
+            return status;
+        if (!is_quiet)
+            remind_ms = ctl_now_ms() + REMINDER_MS;
+    }
 }
 
 static void report_failure(const char *path)
@@ -166,12 +217,16 @@ void ctl_k3s_prepare(struct ctl *c)
 {
     const bool has_started = line_has(&c->line, "started");
     const char *failure_path = local_path(c, K3S_HOOK_FAILED_FILE), *why;
+    int status;
 
     local_expect_arguments(c, 0, 0);
     if (!local_exists(local_path(c, K3S_UNIT_DROP_IN)))
         ctl_fail(CTL_ERROR, "k3s on this host was not set up by `orlopctl init --k3s` or `join`");
     umask(022); /* for config.yaml.d */
-    if (!hook_succeeds(c, has_started ? after_start : before_start))
+    status = has_started ? run_hook(c, AFTER_START) : run_when_cluster_is_up(c);
+    if (status == HOOK_REFUSES)
+        ctl_end(c, CTL_ERROR);
+    if (status != CTL_OK)
         report_failure(failure_path);
     else if (!has_started)
         unlink(failure_path);

@@ -274,18 +274,38 @@ bool k3s_is_on(const struct k3s *k, const char *setting)
     return !matches("?(false|0)", variables_get(&k->settings, setting));
 }
 
-/* As k3s does, it prefers embedded etcd. NULL: that directory has no datastore. */
-static const char *source_in(struct ctl *c, const char *db)
+const char *k3s_argument(const struct k3s *k, const char *setting, const char *flag)
 {
-    const char *source =
-        ctl_text(c, "%s/%s", db, local_exists(ctl_text(c, "%s/etcd/" DIR_WAL_PATH, db)) ? "etcd" : "state.db");
+    struct arena *a = k->settings.arena;
+    const char *value = NULL;
 
-    return local_exists(source) ? source : NULL;
+    for (char **item = text_split(a, variables_get(&k->settings, setting), ","); *item != NULL; item++)
+        value = text_after(*item + strspn(*item, "- "), text_printf(a, "%s=", flag)) ?: value;
+    return value;
+}
+
+const char *k3s_path(struct ctl *c, const struct k3s *k, const char *path)
+{
+    return *path == '/' ? local_path(c, path) : ctl_text(c, "%s/%s", k->server_dir, path);
+}
+
+/* As k3s does, it prefers an embedded etcd that has run. Its WAL may be on another disk. NULL: that directory has no
+ * datastore. */
+static const char *source_in(const struct survey *s, const char *db)
+{
+    const char *etcd = ctl_text(s->c, "%s/etcd", db), *sqlite = ctl_text(s->c, "%s/state.db", db);
+
+    if (local_exists(ctl_text(s->c, "%s/" DIR_WAL_PATH, etcd)))
+        return etcd;
+    if (local_exists(ctl_text(s->c, "%s/" DIR_ETCD_DB_PATH, etcd)) &&
+        (s->k3s.etcd_wal_dir != NULL || !local_exists(sqlite)))
+        return etcd;
+    return local_exists(sqlite) ? sqlite : NULL;
 }
 
 static void find_datastore(struct survey *s, const char *name)
 {
-    const char *db = ctl_text(s->c, "%s/%s", s->k3s.server_dir, name), *source = source_in(s->c, db);
+    const char *db = ctl_text(s->c, "%s/%s", s->k3s.server_dir, name), *source = source_in(s, db);
 
     if (source == NULL)
         return;
@@ -305,6 +325,7 @@ static void read_data_directory(struct survey *s)
 {
     const char *dir = variables_get(&s->k3s.settings, "data-dir"),
                *token_file = variables_get(&s->k3s.settings, "token-file");
+    const char *wal_dir = k3s_argument(&s->k3s, "etcd-arg", "wal-dir") ?: "";
     struct k3s *k = &s->k3s;
 
     if (*dir != '\0' && (*dir != '/' || strchr(dir, '%') != NULL))
@@ -314,9 +335,10 @@ static void read_data_directory(struct survey *s)
     k->given_token =
         *token_file != '\0' ? read_token(s, local_path(s->c, token_file)) : variables_get(&s->k3s.settings, "token");
     k->has_run = local_has_match(&s->c->arena, k->server_dir, "{tls/dynamic-cert.json,cred/passwd,cred.aside-*}");
+    k->etcd_wal_dir = *wal_dir == '\0' ? NULL : k3s_path(s->c, k, wal_dir);
     find_datastore(s, "db");
     find_datastore(s, K3S_DB_MIGRATING);
-    k->kept_source = source_in(s->c, ctl_text(s->c, "%s/" K3S_DB_KEPT, k->server_dir));
+    k->kept_source = source_in(s, ctl_text(s->c, "%s/" K3S_DB_KEPT, k->server_dir));
     k->is_first_start = k->db == NULL && (!k->has_run || local_exists(local_path(s->c, K3S_FIRST_START_FILE)));
 }
 

@@ -29,6 +29,7 @@ struct k3s {
     const char *given_token;      /* from its settings; "": none */
     const char *db, *source;      /* the directory of its own datastore, and what `orloputl import` takes; NULL: none */
     const char *kept_source;      /* the same in K3S_DB_KEPT; NULL: none */
+    const char *etcd_wal_dir;     /* of its etcd-arg; NULL: none */
     const char *external;         /* set by `init --from`: the data of its former datastore-endpoint; or NULL */
     const char *address;          /* node-ip, or that of `interface`; NULL: none */
     const char *interface;        /* of flannel-iface or vpn-auth; NULL: neither is set */
@@ -52,6 +53,9 @@ bool k3s_has_server(const struct k3s *k);  /* one is installed, or may run witho
 bool k3s_brings_data(const struct k3s *k); /* in `db` or `external` */
 bool k3s_is_list(const char *setting);
 bool k3s_is_on(const struct k3s *k, const char *setting); /* it has a value other than false */
-const char *k3s_refused_setting(const struct k3s *k);     /* in k3s_fates.c; NULL: none */
+/* The last value of `flag` in a setting such as etcd-arg; NULL: none. */
+const char *k3s_argument(const struct k3s *k, const char *setting, const char *flag);
+const char *k3s_path(struct ctl *c, const struct k3s *k, const char *path); /* as k3s resolves it, below --root */
+const char *k3s_refused_setting(const struct k3s *k);                       /* in k3s_fates.c; NULL: none */
 
 #endif

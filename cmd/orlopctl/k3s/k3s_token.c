@@ -6,7 +6,7 @@
 #include "cmd/orlopctl/host/store.h"
 
 /* A full token is K10HASH::USER:PASSWORD. */
-static const char *password_of(const char *token)
+const char *k3s_token_password(const char *token)
 {
     const char *user = text_after(token, "K10") == NULL ? NULL : strstr(token, "::");
     const char *colon = user == NULL ? NULL : strchr(user + 2, ':');
@@ -16,7 +16,7 @@ static const char *password_of(const char *token)
 
 bool k3s_same_password(const char *token, const char *other)
 {
-    return strcmp(password_of(token), password_of(other)) == 0;
+    return strcmp(k3s_token_password(token), k3s_token_password(other)) == 0;
 }
 
 bool k3s_token_is_overridden(const struct k3s *k, const char *token)
@@ -26,12 +26,17 @@ bool k3s_token_is_overridden(const struct k3s *k, const char *token)
 
 static const char *hash_of(struct arena *a, const char *token)
 {
-    return text_printf(a, "%.*s", K3S_TOKEN_HASH_LEN, text_sha256(a, bytes_str(password_of(token))));
+    return text_printf(a, "%.*s", K3S_TOKEN_HASH_LEN, text_sha256(a, bytes_str(k3s_token_password(token))));
+}
+
+const char *k3s_token_key(struct arena *a, const char *token)
+{
+    return text_printf(a, K3S_BOOTSTRAP "%s", hash_of(a, token));
 }
 
 static bool opens(struct arena *a, const char *token, const char *keys)
 {
-    return *token != '\0' && strstr(keys, text_printf(a, K3S_BOOTSTRAP "%s", hash_of(a, token))) != NULL;
+    return *token != '\0' && strstr(keys, k3s_token_key(a, token)) != NULL;
 }
 
 /* The cluster may never have learnt of a token that a restore has displaced. */

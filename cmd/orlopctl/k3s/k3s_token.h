@@ -9,6 +9,8 @@
 
 enum { K3S_TOKEN_HASH_LEN = 12 }; /* the hexadecimal digits of HASH */
 
+const char *k3s_token_password(const char *token);
+const char *k3s_token_key(struct arena *a, const char *token); /* /bootstrap/HASH */
 bool k3s_same_password(const char *token, const char *other);
 bool k3s_token_is_overridden(const struct k3s *k, const char *token); /* if k3s starts with that one */
 /* The present or earlier token that opens one of these bootstrap keys. NULL: none does. */

@@ -115,9 +115,11 @@ static void take_limit(struct setup *s, int64_t bytes, const char *name)
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_SETTING "%s", name), ctl_text(s->c, "%" PRId64, bytes));
 }
 
-static Orloputl__Import import(struct setup *s, const char *source)
+static Orloputl__Import import(struct setup *s, const char *source, const char *wal_dir)
 {
     Orloputl__Member member = setup_stage_member(s);
+    const Orloputl__Request q = {
+        .operation = ORLOPUTL__OPERATION__IMPORT, .member = &member, .file = source, .file_wal_dir = wal_dir};
     struct orloputl u = host_orloputl();
     Orloputl__Result imported;
     Orloputl__Import result;
@@ -125,10 +127,7 @@ static Orloputl__Import import(struct setup *s, const char *source)
 
     if (s->founds || migration_is_pending(&s->m))
         k3s_quota_add_rules(s, &member);
-    host_require(
-        &u,
-        call_for(&u, (Orloputl__Request){.operation = ORLOPUTL__OPERATION__IMPORT, .member = &member, .file = source},
-                 &imported));
+    host_require(&u, call_for(&u, q, &imported));
     result = *imported.import;
     obstacles = variables_of_list(&s->c->arena, result.rule_obstacles, result.n_rule_obstacles);
     check_space_after_import(s, member.data_dir);
@@ -142,12 +141,12 @@ static Orloputl__Import import(struct setup *s, const char *source)
 
 void migration_import_snapshot(struct setup *s, const char *file)
 {
-    (void)import(s, file);
+    (void)import(s, file, NULL);
 }
 
 void migration_import(struct setup *s, const struct k3s *k)
 {
-    const Orloputl__Import result = import(s, k->source);
+    const Orloputl__Import result = import(s, k->source, k->etcd_wal_dir);
 
     if (s->founds) {
         shared_set(&s->m.shared, ctl_text(s->c, SHARED_IMPORTED "%s", s->m.shared.id),

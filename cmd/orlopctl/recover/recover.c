@@ -209,6 +209,8 @@ void ctl_recover(struct ctl *c)
     if (refusal != NULL)
         ctl_fail(CTL_ERROR, "%s", refusal);
     plan_print(c, s);
+    if (s->ranking.verdict != RANKING_FOUND && s->host != NULL && *s->host->shared.k3s_token != '\0')
+        puts("Note: " K3S_KEYS_RETURN_NOTE);
     fflush(stdout);
     if (line_has(&c->line, "yes"))
         carry_out(c, s);

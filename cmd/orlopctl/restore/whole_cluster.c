@@ -13,6 +13,7 @@
 #include "cmd/orlopctl/host/service.h"
 #include "cmd/orlopctl/host/store.h"
 #include "cmd/orlopctl/k3s/api_servers.h"
+#include "cmd/orlopctl/k3s/k3s_encryption.h"
 #include "cmd/orlopctl/k3s/k3s_keys.h"
 #include "cmd/orlopctl/k3s/k3s_token.h"
 #include "cmd/orlopctl/past/past.h"
@@ -128,23 +129,36 @@ static const char *present_bootstrap(struct setup *s)
     return bootstrap;
 }
 
+static void note_returning_keys(struct setup *s, const struct k3s *k3s, const Orloputl__Facts *data, const char *token)
+{
+    const char *encryption = k3s_encryption_plan(&s->m, k3s, data, token);
+
+    if (k3s_token_replace(&s->m.shared, token))
+        setup_note(s, ctl_text(s->c, "k3s needs an earlier server token, and will find it in %s.",
+                               managed_path(&s->m, "k3s-token")));
+    if (encryption != NULL)
+        setup_note(s, encryption);
+}
+
 /* For data with another /bootstrap. The hook on each server makes k3s's files fit it. */
-static void prepare_k3s(struct setup *s, const char *bootstrap)
+static void prepare_k3s(struct setup *s, const Orloputl__Facts *data)
 {
     const struct k3s k3s = k3s_survey(s->c);
-    const char *token = k3s_token_for(&s->m, &k3s, bootstrap);
+    const char *bootstrap = data->bootstrap, *token = k3s_token_for(&s->m, &k3s, bootstrap);
 
     k3s_keys_note_restore(&s->m.shared);
-    if (*bootstrap == '\0')
+    if (*bootstrap == '\0') {
         setup_note(s, "That data has nothing below " K3S_BOOTSTRAP ", so k3s would begin a new cluster on it.");
-    else if (token == NULL)
+        return;
+    }
+    if (token == NULL)
         setup_note(s, ctl_text(s->c,
                                "k3s cannot start without the server token of %.*s, which this cluster lacks. "
                                "Afterwards, pass it to `orlopctl settings set --k3s-token-file`.",
                                (int)strcspn(bootstrap, "="), bootstrap));
-    else if (k3s_token_replace(&s->m.shared, token))
-        setup_note(s, ctl_text(s->c, "k3s needs an earlier server token, and will find it in %s.",
-                               managed_path(&s->m, "k3s-token")));
+    else
+        note_returning_keys(s, &k3s, data, token);
+    setup_note(s, K3S_KEYS_RETURN_NOTE);
 }
 
 /* The member copies the new data if its data directory is on another disk. */
@@ -179,7 +193,7 @@ static void prepare_data(struct restore *r, struct point p)
     r->bootstrap = staged.facts.bootstrap;
     r->changes_keys = strcmp(r->bootstrap, present_bootstrap(s)) != 0;
     if (r->changes_keys && *s->m.shared.k3s_token != '\0')
-        prepare_k3s(s, r->bootstrap);
+        prepare_k3s(s, &staged.facts);
 }
 
 /* Just before the commit, because the plan may have waited long for its answer. */

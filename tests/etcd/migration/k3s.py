@@ -14,6 +14,7 @@ from pathlib import Path
 
 from testlib import (ETCD, LONG, ORLOPUTL, Authority, Cluster, Member, Server, add_test, at_end, attempt, etcd_files, expect, expect_equal,
                      fixture, folder, free_port, preloaded, run, served, spawn, test, until)
+from testlib.host import K3S, Host, bootstrap_key
 from testlib.kine import Kine, by_key
 
 BUMP = 1_000_000_000
@@ -546,3 +547,18 @@ def snapshots_zipped_or_not():
     refused("more than one file", zipped([data, data]))
     refused("not compressed with deflate", zipped([b"text"], zipfile.ZIP_BZIP2))
     refused(".zip", zipped([b"no snapshot"]))
+
+
+@test
+def an_import_through_kine_becomes_the_cluster_of_init():
+    kine, host, imported = Kine(), Host("a"), f"{folder()}/imported"
+    kine.put(bootstrap_key("password"), b"keys")
+    kine.put("/registry/secrets/shop/db", b"secret")
+    host.write(f"{K3S}/token", "password")
+    host.write(f"{K3S}/cred/passwd", "")
+    host.write("etc/rancher/k3s/config.yaml", "datastore-endpoint: postgres://db\n")
+    host.refuses("from-k3s.md#migrate-by-hand", "init", "--k3s", *host.identity())
+    run(ORLOPUTL, "import", "--from-endpoint", kine.url, "--data-dir", imported)
+    host.write("etc/rancher/k3s/config.yaml", "")
+    host.set_up("init", "--k3s", "--from", imported).start()
+    expect_equal(host.as_k3s("get", "/registry/secrets/shop/db", "--print-value-only").strip(), "secret", "the Secret")

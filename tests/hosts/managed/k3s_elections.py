@@ -4,9 +4,11 @@ import socket
 
 from k3s_files import CONFIG, UNIT, unit
 from k3s_tokens import migrated
-from testlib import attempt, expect, expect_equal, skip, test, until
+from points import backed_up, recovery_file, start
+from testlib import ORLOPCTL, attempt, expect, expect_equal, finish, folder, skip, spawn, test, until
 from testlib.host import Host, token_in
 from testlib.lan import enter_own_network
+from whole_cluster import RESTORE, snapshot_of
 
 LEASES = "/registry/leases/kube-system/"
 NAMES = ["k3s-cloud-controller-manager", "kube-controller-manager", "kube-scheduler"]
@@ -21,21 +23,27 @@ def files_with_periods(host):
     return [path for path in (host.root / "etc/rancher").rglob("*orlop*") if "120s" in path.read_text()]
 
 
+def outcome(host):
+    return host.ctl("get", LEASES, "--prefix", "--keys-only").replace(LEASES, "").split(), len(files_with_periods(host)) == 2
+
+
 def start_k3s(host, scheduler=None):
     """This host has held the Leases, unless `scheduler` is given. Returns those that stay, and whether the periods are long."""
     for name, value in zip(NAMES, [lease(OWN), lease(OWN), scheduler or lease(OWN)], strict=True):
         host.ctl("put", LEASES + name, value)
     host.ctl("k3s-prepare")
-    return host.ctl("get", LEASES, "--prefix", "--keys-only").replace(LEASES, "").split(), len(files_with_periods(host)) == 2
+    return outcome(host)
 
 
 @test
 def an_only_server_gets_long_periods_unless_its_owner_has_chosen_any():
     host = migrated()
-    host.write(CONFIG, "kube-scheduler-arg: [v=2]\n")
+    host.write(CONFIG, "kube-scheduler-arg: [v=2, config=/etc/scheduler.yaml]\n")
     for path, text in ((f"{CONFIG}.d/a.yaml", "kube-scheduler-arg+:\n  - leader-elect-retry-period=5s\n"),
                        (UNIT, unit("--kube-controller-manager-arg", "leader-elect=false")),
+                       ("etc/scheduler.yaml", "leaderElection:\n  leaseDuration: 30s\n"),
                        ("etc/default/k3s", "CATTLE_ELECTION_RETRY_PERIOD=5s\n"), (f"{CONFIG}.d/a.yaml", "unreadable: [\n")):
+        host.write("etc/scheduler.yaml", "profiles: []\n")
         for _ in range(2):  # its own files are not the owner's
             expect_equal(start_k3s(host), ([], True), "without a setting")
         host.write(path, text)
@@ -61,6 +69,36 @@ def the_lease_of_a_controller_that_still_runs_stays():
         with socket.create_server((address, 10259)):
             expect_equal(start_k3s(host), (["kube-scheduler"], False), f"with a scheduler on {address}")
     expect_equal(start_k3s(host), ([], True), "after its end")
+
+
+@test
+def a_k3s_that_starts_before_its_member_finds_no_old_lease():
+    host = migrated()
+    host.ctl("put", LEASES + "kube-scheduler", lease(OWN))
+    host.stop()
+    hook = spawn(ORLOPCTL, f"--root={host.root}", "--command-timeout=3s", "k3s-prepare")
+    expect("Waiting" in hook.stdout.readline(), "the hook did not wait")
+    host.start()
+    finish(hook)
+    expect_equal(outcome(host), ([], True), "the Leases and the periods")
+
+
+@test
+def only_init_recover_frees_the_leases_of_another_host():
+    host = migrated(f"--backup-target=file://{folder()}")
+    for name in NAMES:
+        host.ctl("put", LEASES + name, lease("lost_1234"))
+    backed_up(host, "k", "v")
+    file = recovery_file(host)
+    host.kill()
+    new = start(Host("b").set_up("init", f"--recover={file}"))
+    with_leases = snapshot_of(new, "recovered")
+    new.ctl("k3s-prepare")
+    expect_equal(outcome(new), ([], True), "after the recovery")
+    expect_equal(start_k3s(new, lease("other_1234")), (["kube-scheduler"], False), "with a later Lease")
+    new.ctl(*RESTORE, with_leases, "--yes")
+    new.ctl("k3s-prepare")
+    expect_equal(outcome(new), (NAMES, False), "after a restore")
 
 
 @test

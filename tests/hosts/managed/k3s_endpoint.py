@@ -1,9 +1,11 @@
 """`init --k3s --from`: the way from a k3s with a datastore-endpoint of its own."""
 import hashlib
+import json
+import re
 from pathlib import Path
 
-from k3s_files import CONFIG, TOKEN, bootstrap_key, has_run
-from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, etcdctl, expect, expect_equal, folder, run, test, until
+from k3s_files import CONFIG, TOKEN, bootstrap_key, has_run, with_etcd
+from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, attempt, etcdctl, expect, expect_equal, folder, run, test, until
 from testlib.host import DROP_IN, K3S, Host, token_in
 
 OBJECT = "/registry/namespaces/shop"
@@ -56,10 +58,63 @@ def k3s_gets_the_data_of_an_etcd_with_authentication():
     for words in "user add root:r", "user grant-role root root", "auth enable", f"--user=root:r snapshot save {snapshot}":
         member.ctl(*words.split())
     early = has_run(Host("a"))
-    early.refuses("in use", "init", "--k3s", f"--from={member.data_dir}", *early.identity())
+    early.refuses("in use", "init", "--k3s", "--dry-run", f"--from={member.data_dir}", *early.identity())
     member.kill()
+    early.write(f"{K3S}/token", "other")
+    early.env["TMPDIR"] = folder()
     for source in snapshot, member.data_dir:
+        early.refuses("does not open", "init", "--k3s", "--dry-run", f"--from={source}", *early.identity())
+        expect_equal([*Path(early.env["TMPDIR"]).iterdir()], [], "the temporary files")
         expect_migrated(has_run(Host("a")), source)
+
+
+def newest_of_orlop(directories):
+    ends = {path: json.loads(run(ORLOPUTL, "describe", path)) for path in directories}
+    newest = max(directories, key=lambda path: (ends[path]["lastTerm"], ends[path]["lastIndex"]))
+    run(ORLOPUTL, "export", "--end-log", "--data-dir", newest, file := f"{folder()}/newest.db")
+    return file
+
+
+def newest_of_etcd(directories):
+    ends = {}
+    for path in directories:
+        said = attempt(ORLOPUTL, "import", path, "--data-dir", imported := f"{folder()}/data", "--name", "newest").stderr
+        ends[imported] = [*map(int, re.findall(r"term (\d+) and index (\d+)", said)[0])]
+    return max(ends, key=ends.get)
+
+
+@test
+def one_of_several_members_is_refused_and_the_advice_finds_the_newest():
+    for program, advice, newest in (ORLOP, "export --end-log", newest_of_orlop), (ETCD, "--name newest", newest_of_etcd):
+        store, host = Cluster(programs=[program] * 3).start(), has_run(Host("a"))
+        leader = store.leader()
+        leader.put(bootstrap_key(TOKEN), "keys")
+        behind = next(member for member in store if member is not leader)
+        behind.ctl("get", bootstrap_key(TOKEN))
+        behind.kill()
+        leader.put(OBJECT, "v")
+        for member in store:
+            member.kill()
+        for text in "snapshot save", advice:
+            host.refuses(text, "init", "--k3s", "--dry-run", f"--from={behind.data_dir}", *host.identity())
+        expect_migrated(host, newest([member.data_dir for member in store]))
+
+
+@test
+def an_embedded_etcd_with_its_wal_on_another_disk_is_migrated():
+    host = Host("a")
+    (host.root / "mnt").mkdir()
+    with_etcd(host, f"--wal-dir={host.root}/mnt/wal")
+    host.refuses("wal-dir", "init", "--k3s", "--dry-run", *host.identity())
+    host.write(CONFIG, "etcd-arg: [wal-dir=/mnt/wal]\n")
+    expect("a rollback needs it" in host.set_up("init", "--k3s").start().said, host.said)
+    expect_equal(host.value(bootstrap_key(TOKEN)), "keys", "k3s's data")
+    host.stop()
+    done = host.attempt("leave", "--roll-back", "--yes")
+    expect(done.returncode == 0 and "Warning" not in done.stderr and (host.root / K3S / "db/etcd").exists(), str(done))
+    (host.root / K3S / "db/etcd").rename(host.root / "mnt/etcd")
+    host.write(CONFIG, "etcd-arg: [data-dir=/mnt/etcd]\n")
+    host.refuses("has its data in /mnt/etcd", "init", "--k3s", "--dry-run", *host.identity())
 
 
 @test
@@ -69,8 +124,9 @@ def a_source_that_is_not_this_k3ss_changes_nothing():
         member.stop()
     for text, *flags in (("does not open", "--k3s", f"--from={foreign.data_dir}"), ("never used", "--k3s", f"--from={unused.data_dir}"),
                          ("No such file", "--k3s", "--from=missing"), ("needs a snapshot", "--k3s", "--from="),
+                         ("takes no URL", "--k3s", "--from=postgres://k3s:secret@db/k3s"),
                          ("requires --k3s", f"--from={foreign.data_dir}"), ("--recover", "--k3s", "--from=x", "--recover=y")):
-        host.refuses(text, "init", *flags, *host.identity())
+        host.refuses(text, "init", "--dry-run", *flags, *host.identity())
     host.write(f"{K3S}/db/state.db", "")
     host.refuses("a datastore of its own", "init", "--k3s", f"--from={foreign.data_dir}", *host.identity())
     expect(not host.files.exists() and not (host.root / DROP_IN).exists(), "files were written")
@@ -79,7 +135,7 @@ def a_source_that_is_not_this_k3ss_changes_nothing():
 @test
 def a_cluster_of_plain_init_that_k3s_has_used_gets_k3ss_token():
     host, add_k3s = Host("a").set_up("init").start(), ("init", "--k3s", "--yes")
-    host.ctl("cert", "issue", "kube", f"--dir={folder()}")
+    host.ctl("cert", "issue", "kube", "--all-keys", f"--dir={folder()}")
     has_run(host).write(CONFIG, f"datastore-endpoint: https://{host.address}:2379\n")
     host.refuses("remove all its datastore-*", *add_k3s)
     host.write(CONFIG, "")

@@ -25,14 +25,14 @@ def has_run(host, directory=K3S):
     return host
 
 
-def with_sqlite(host, directory=K3S):
+def with_sqlite(host, directory=K3S, value=b"keys"):
     has_run(host, directory).write(f"{directory}/db/state.db", "")
-    write_sqlite(host.root / directory / "db/state.db", {bootstrap_key(TOKEN): b"keys", "/registry/old": b"v"})
+    write_sqlite(host.root / directory / "db/state.db", {bootstrap_key(TOKEN): value, "/registry/old": b"v"})
     return host
 
 
-def with_etcd(host):
-    etcd = Cluster(programs=[ETCD])
+def with_etcd(host, *flags):
+    etcd = Cluster(*flags, programs=[ETCD])
     etcd[0].data_dir = f"{has_run(host).root}/{K3S}/db/etcd"
     etcd.start()[0].put(bootstrap_key(TOKEN), "keys")
     etcd[0].kill()

@@ -1,7 +1,7 @@
-"""k3s's hook says when it cannot do its job, and prevents only a start without orlop."""
+"""k3s's hook waits for the cluster, says when it cannot do its job, and prevents a start without orlop."""
 from k3s_files import CONFIG, UNIT, unit, with_sqlite
-from testlib import expect, test
-from testlib.host import DROP_IN, Host
+from testlib import ORLOPCTL, expect, finish, spawn, test
+from testlib.host import DROP_IN, Host, cluster
 
 
 def expect_report(host: Host, starts: bool, text: str) -> None:
@@ -38,3 +38,28 @@ def a_failed_hook_leaves_k3s_its_last_endpoint() -> None:
     expect("hook failed" in " ".join(host.findings()), "doctor misses the failure")
     host.ctl("k3s-prepare")
     expect("hook failed" not in " ".join(host.findings()), "doctor reports an earlier start")
+
+
+@test
+def the_hook_waits_until_a_member_has_a_leader() -> None:
+    a, b = cluster(2)
+    for stopped in [b], [a, b]:
+        for host in stopped:
+            host.stop()
+        hook = spawn(ORLOPCTL, f"--root={a.root}", "--command-timeout=1s", "k3s-prepare")
+        expect("Waiting until a member" in (line := hook.stdout.readline()) and hook.poll() is None, line)
+        for host in stopped:
+            host.launch()
+        expect("Waiting" not in (said := finish(hook)), said)
+        for host in stopped:
+            host.await_vote()
+
+
+@test
+def the_hook_only_warns_if_the_cluster_refuses_it() -> None:
+    (a,), other = cluster(1), Host("other")
+    a.stop()
+    other.address = a.address
+    other.set_up("init").start()
+    hook = a.attempt("k3s-prepare", "--command-timeout=3s")
+    expect(hook.returncode == 0 and "Warning" in hook.stderr and "tls" in hook.stderr, str(hook))

@@ -1,6 +1,7 @@
 """k3s's token, cred and tls fit the data after each way back. tests/hosts/site starts an API server with them."""
 from backups import put
 from k3s_files import CONFIG, TOKEN, bootstrap_key
+from k3s_stand_in import STORED_AT
 from k3s_tokens import ROTATED, migrated, rekey
 from points import backed_up, recovery_file, start
 from testlib import expect, expect_equal, folder, test, until
@@ -9,12 +10,12 @@ from whole_cluster import RESTORE, snapshot_of
 
 
 def start_k3s(host):
-    """Returns what the hook has moved aside, and the token that k3s then finds in its directory."""
+    """Returns what the hook has kept aside, and the token that k3s then finds in its directory."""
     server, before = host.root / K3S, set((host.root / K3S).glob("*.aside-*"))
     host.ctl("k3s-prepare")
     found = sorted(path.stem for path in set(server.glob("*.aside-*")) - before), (server / "token").read_text().strip()
     for name in "cred/passwd", "tls/server-ca.crt":
-        if not (server / name).exists():
+        if not (server / name).exists() or (server / name).stat().st_mtime < STORED_AT:
             host.write(f"{K3S}/{name}", "from the data")
     host.ctl("k3s-prepare", "--started")
     return found
@@ -48,13 +49,13 @@ def every_server_gets_the_keys_of_the_restored_data_once():
         a.ctl(*RESTORE, before, "--yes")
     for host in a, b:
         expect_equal([start_k3s(host), start_k3s(host)], [(["cred", "tls", "token"], TOKEN), ([], TOKEN)], f"the starts on {host.name}")
-    expect_equal((a.root / K3S / "cred.aside-1/passwd").read_text(), "rotated", "the file that was moved aside")
+    expect_equal((a.root / K3S / "cred.aside-1/passwd").read_text(), "rotated", "the file that was copied aside")
     a.ctl(*RESTORE, after, "--yes")
     expect_equal(start_k3s(a), (["cred", "tls", "token"], ROTATED), "after the return to the replaced data")
 
 
 @test
-def nothing_is_moved_unless_a_known_token_opens_other_keys():
+def nothing_is_replaced_unless_a_known_token_opens_other_keys():
     host = migrated()
     start_k3s(host)
     same = snapshot_of(host, "same")
@@ -73,7 +74,7 @@ def nothing_is_moved_unless_a_known_token_opens_other_keys():
 
 
 @test
-def a_recovery_on_the_same_host_moves_only_keys_that_have_changed():
+def a_recovery_on_the_same_host_replaces_only_keys_that_have_changed():
     host = migrated(f"--backup-target=file://{folder()}")
     start_k3s(host)
     for moved in [], ["cred", "tls"]:

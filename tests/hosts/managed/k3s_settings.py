@@ -84,6 +84,18 @@ def settings_count_once_k3s_has_started_with_them():
 
 
 @test
+def the_variables_of_flannel_are_compared_and_not_copied() -> None:
+    a, b = cluster(2)
+    a.write(f"{UNIT}.env", "K3S_FLANNEL_MTU=1400\n")
+    start_k3s(a)
+    expect_equal(start_k3s(b), {}, "the copies")
+    until(lambda: differing(a) == [("b", "K3S_FLANNEL_MTU")], "doctor to name the variable")
+    b.write(f"{UNIT}.env", "K3S_FLANNEL_MTU=1400\n")
+    start_k3s(b)
+    expect_equal(differing(b), [], "the differences with equal values")
+
+
+@test
 def a_setting_that_the_cluster_lacks_has_the_default_of_k3s() -> None:
     token = token_in(with_sqlite(host_with({CONFIG: "service-cidr: 10.9.0.0/16\n"})).set_up("init", "--k3s").start().said)
     for name, value in ("secrets-encryption", "true"), ("cluster-cidr", "10.8.0.0/16"), ("cluster-dns", "10.43.0.10"):

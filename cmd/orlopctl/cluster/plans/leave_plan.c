@@ -24,7 +24,7 @@ static void plan_on_host(struct host_plan *p, const struct leave_survey *v)
 {
     if (v->fits_keys)
         host_plan_add(p, STEP_FIT_KEYS,
-                      "Read the old datastore. If k3s's token or keys have changed since, move today's aside.");
+                      "Read the old datastore. If k3s's token or keys have changed since, keep today's aside.");
     if (v->has_k3s_unit && v->rolls_back)
         host_plan_add(p, STEP_STOP_K3S, "Stop k3s.");
     else if (v->has_k3s_unit)

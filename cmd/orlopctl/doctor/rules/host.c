@@ -17,6 +17,8 @@ static void check_k3s(const struct survey_k3s *k3s, const char *name, struct ver
         VERDICT_ADD(v, NULL, CONDITION_K3S_TOKEN_ROTATED, .name = name, .path = k3s->token_file);
     else if (k3s->ignores_token)
         VERDICT_ADD(v, NULL, CONDITION_K3S_TOKEN_IGNORED, .name = name);
+    if (k3s->key_fault.id != CONDITION_NONE)
+        VERDICT_ADD(v, NULL, k3s->key_fault.id, .name = name, .path = k3s->key_fault.facts.path);
     if (k3s->bypass != NULL)
         VERDICT_ADD(v, NULL, CONDITION_K3S_BYPASSES, .name = name, .reason = k3s->bypass);
     else if (k3s->refusal != NULL && k3s->agent_reads == NULL)

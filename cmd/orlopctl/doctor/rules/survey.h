@@ -95,6 +95,7 @@ struct survey_k3s { /* on this host; zeroed unless it is set up for orlop */
     bool is_starting;
     uint64_t starting_s;
     const char *token_file, *bypass, *refusal;
+    struct condition key_fault;            /* about the key of secrets-encryption */
     const char *agent_reads, *server_unit; /* the drop-in, if an agent is installed; and then the unit of any server */
     bool skips_gateway, has_gateway_unit;
     const char *gateway_error;
