@@ -14,10 +14,10 @@
 #include "cmd/orlopctl/host/call.h"
 #include "cmd/orlopctl/host/local.h"
 
-#define HOST_SCRIPT      "/etc/orlop-unfinished.sh"
-#define HOST_STAGED      ".staged" /* ends the name of a new file until the commit */
-#define HOST_BACKDATED_S "86400"   /* a Unix time that is in 1970 in every time zone */
-#define WORDS(...)       ((const char *const[]){__VA_ARGS__, NULL})
+#define HOST_SCRIPT    "/etc/orlop-unfinished.sh"
+#define HOST_STAGED    ".staged" /* ends the name of a new file until the commit */
+#define HOST_BACKDATED "@86400"  /* for touch: a time that is in 1970 in every time zone */
+#define WORDS(...)     ((const char *const[]){__VA_ARGS__, NULL})
 
 /* --- host.c: these act at once --- */
 

@@ -147,7 +147,7 @@ void host_backdate(struct host_changes *h, const char *path)
 
     add(h, (struct host_change){.kind = COMMAND,
                                 .path = path,
-                                .command = ctl_text(h->c, "touch -d @" HOST_BACKDATED_S " %s; sync %s", word, word)});
+                                .command = ctl_text(h->c, "touch -d " HOST_BACKDATED " %s; sync %s", word, word)});
 }
 
 /* --- units --- */

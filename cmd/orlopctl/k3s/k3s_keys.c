@@ -89,7 +89,7 @@ static void backdate(struct host_changes *commit, const char *path)
     if (commit != NULL) {
         host_backdate(commit, path);
     } else {
-        host_run(WORDS("touch", "-d", "@" HOST_BACKDATED_S, path));
+        host_run(WORDS("touch", "-d", HOST_BACKDATED, path));
         host_run(WORDS("sync", path));
     }
 }

@@ -135,8 +135,8 @@ def k3s_image() -> Path:
     for program in (*(f"{kubernetes}/{name}" for name in ("kube-apiserver", "kube-controller-manager", "kubectl")),
                     *(f"{CLIENTS}/{name}" for name in ("kine", "etcd", "etcdctl", "etcdutl")), f"{ROOT}/tests/hosts/site/k3s"):
         shutil.copy(program, root / "opt")
-    run(os.environ.get("GO", "go"), "build", "-trimpath", "-buildvcs=false", "-o", root / "opt/seal", ".", cwd=f"{ROOT}/tests/hosts/site/seal",
-        env={"CGO_ENABLED": "0"}, seconds=SECONDS)
+    run(os.environ.get("GO", "go"), "build", "-trimpath", "-buildvcs=false", "-o", root / "opt/seal", ".",
+        cwd=f"{ROOT}/tests/hosts/site/seal", env={"CGO_ENABLED": "0"}, seconds=SECONDS)
     (root / "opt/sa.key").write_text(run("openssl", "genrsa", "2048"))
     (root / "opt/kubeconfig").write_text(KUBECONFIG)
     return root
