@@ -67,16 +67,32 @@ static void set_aside(struct ctl *c, struct host_changes *commit, const char *pa
     }
 }
 
-/* It follows links, because k3s would write through them. */
-static void copy_aside(struct ctl *c, struct host_changes *commit, const char *dir)
+static bool has_stored_files_of(struct ctl *c, const struct k3s *k, const char *copy, const char *dir)
 {
-    const char *to = whole_file_aside_name(&c->arena, dir), *staged;
+    for (char **path = local_glob_in(&c->arena, k->server_dir, STORED_FILES); *path != NULL; path++) {
+        const char *name = text_after(*path, dir);
+        const char *copied = name == NULL ? NULL : whole_file_text(&c->arena, ctl_text(c, "%s%s", copy, name));
+
+        if (name != NULL && strcmp(copied ?: "", whole_file_text(&c->arena, *path) ?: "") != 0)
+            return false;
+    }
+    return true;
+}
+
+/* It follows links, because k3s would write through them. */
+static void copy_aside(struct ctl *c, struct host_changes *commit, const struct k3s *k, const char *name)
+{
+    const char *dir = ctl_text(c, "%s/%s", k->server_dir, name), *to = whole_file_aside_name(&c->arena, dir), *staged;
+    struct subprocess copy;
 
     if (!local_exists(dir))
         return;
     staged = commit != NULL ? host_replace(commit, to) : ctl_text(c, "%s" HOST_STAGED, to);
     local_remove(staged);
-    host_run(WORDS("cp", "-RLp", dir, staged));
+    copy = (struct subprocess){.words = WORDS("cp", "-RLp", dir, staged)};
+    /* cp also fails for a link of the owner's that leads nowhere. Only the files that k3s overwrites need a copy. */
+    if (!host_try(&copy) && !has_stored_files_of(c, k, staged, dir))
+        ctl_fail(CTL_IO, "cannot copy %s, so k3s's keys stay as they are: %s", dir, copy.error);
     for (char **path = local_glob_in(&c->arena, staged, "{/*/*,/*,/}"); *path != NULL; path++)
         host_run(WORDS("sync", *path));
     if (commit == NULL)
@@ -99,8 +115,8 @@ static void make_fit(struct ctl *c, struct host_changes *commit, const struct k3
 {
     const char *path = ctl_text(c, "%s/token", k->server_dir);
 
-    copy_aside(c, commit, ctl_text(c, "%s/cred", k->server_dir));
-    copy_aside(c, commit, ctl_text(c, "%s/tls", k->server_dir));
+    copy_aside(c, commit, k, "cred");
+    copy_aside(c, commit, k, "tls");
     for (char **stored = local_glob_in(&c->arena, k->server_dir, STORED_FILES); *stored != NULL; stored++)
         backdate(commit, *stored);
     /* Without the file, k3s gets its token from orlop's drop-in, which a rollback removes. */

@@ -1,9 +1,12 @@
 """After a restore k3s replaces its own files, and uses no key that the backup lacks."""
 import json
+import os
+import shutil
+from pathlib import Path
 
 from backups import put
 from k3s_files import CONFIG, UNIT, unit, with_sqlite
-from k3s_stand_in import FIRST, KEY_FILE, reconcile, run_k3s, sealed, store
+from k3s_stand_in import FIRST, KEY_FILE, STORED_AT, reconcile, run_k3s, sealed, store
 from k3s_tokens import migrated
 from points import backed_up, recovery_file, start
 from testlib import expect, expect_equal, folder, test
@@ -54,6 +57,27 @@ def k3s_gets_its_earlier_keys_and_the_owners_files_stay():
     expect_equal((copy.read_text(), copy.stat().st_mode & 0o777), ("rotated", 0o600), "the copy of today's key")
     findings = " ".join(host.findings())
     expect("cred.aside-1" in findings and "tls.aside-1" in findings and not key_advice(host), findings)
+
+
+def restored_across_a_rotation():
+    host = running(FIRST)
+    before = snapshot_of(host, "old")
+    store(host, {name: "rotated" for name in FIRST})
+    host.ctl(*RESTORE, before, "--yes")
+    return host
+
+
+@test
+def only_the_files_that_k3s_overwrites_need_a_copy():
+    host, broken = restored_across_a_rotation(), folder()
+    (host.root / K3S / "tls/oidc-ca.crt").symlink_to(host.root / "unmounted/ca.crt")
+    Path(broken, "cp").write_text(f'#!/bin/sh\n{shutil.which("cp")} "$@"; truncate -cs 1 "$3/server-ca.crt"; exit 1\n')
+    Path(broken, "cp").chmod(0o755)
+    hook = host.attempt("k3s-prepare", env={"PATH": f"{broken}:{os.environ['PATH']}"})
+    expect("cannot copy" in hook.stderr and (host.root / K3S / "tls/server-ca.crt").stat().st_mtime > STORED_AT, str(hook))
+    run_k3s(host)
+    expect_equal([(host.root / K3S / name / "server-ca.crt").read_text() for name in ("tls", "tls.aside-1")], ["the CA", "rotated"],
+                 "the CA and its copy")
 
 
 @test
