@@ -143,7 +143,7 @@ static const char *bootstrap_of_cluster(struct ctl *c, const struct managed *m, 
 {
     const char *why;
 
-    return k->refusal != NULL || k->uses_etcd ? NULL : store_digests(c, m, K3S_BOOTSTRAP, &why);
+    return k->refusal != NULL || k->prefers_etcd ? NULL : store_digests(c, m, K3S_BOOTSTRAP, &why);
 }
 
 /* Without a response or the token, or after a refusal, the next start tries again. An empty /bootstrap gets this server's

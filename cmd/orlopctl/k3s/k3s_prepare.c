@@ -55,7 +55,8 @@ static void await_first_data(struct ctl *c)
 /* A k3s with another datastore may not need the cluster. */
 static void end_if_cluster_is_down(struct ctl *c, const struct k3s *k3s, bool is_quiet)
 {
-    const char *why = k3s->uses_etcd || k3s_is_on(k3s, "datastore-endpoint") ? NULL : store_why_down(c, local_load(c));
+    const char *why =
+        k3s->prefers_etcd || k3s_is_on(k3s, "datastore-endpoint") ? NULL : store_why_down(c, local_load(c));
 
     if (why == NULL)
         return;
@@ -148,7 +149,7 @@ static void before_start(struct ctl *c, bool is_quiet)
                 condition_message(&c->arena,
                                   &(struct condition){.id = CONDITION_K3S_UNCHECKED, .facts.reason = k3s.refusal},
                                   &installation_by_init));
-    if (k3s.uses_etcd)
+    if (k3s.prefers_etcd)
         fprintf(stderr, "Warning: k3s prefers its embedded etcd in %s to orlop. Run `orlopctl doctor`.\n", k3s.source);
     if (keys != NULL)
         prepare_keys(c, m);

@@ -314,6 +314,7 @@ static void find_datastore(struct survey *s, const char *name)
     s->k3s.db = db;
     s->k3s.source = source;
     s->k3s.uses_etcd = strcmp(basename(source), "etcd") == 0;
+    s->k3s.prefers_etcd = s->k3s.uses_etcd && local_exists(ctl_text(s->c, "%s/" DIR_WAL_PATH, source));
 }
 
 static const char *read_token(struct survey *s, const char *path)

@@ -42,6 +42,7 @@ struct k3s {
     struct variables copies;      /* of K3S_COMMON_FILE, by the key as it is written there */
     struct variables environment; /* of its unit */
     bool uses_etcd, has_run;
+    bool prefers_etcd;     /* to any datastore-endpoint. For that, k3s looks only for a WAL in the default place. */
     bool is_first_start;   /* it has never started successfully */
     bool keeps_token_file; /* its token-file is stronger than orlop's drop-in */
 };

@@ -81,6 +81,15 @@ def only_the_files_that_k3s_overwrites_need_a_copy():
 
 
 @test
+def the_hook_fits_the_keys_beside_an_etcd_database_that_k3s_ignores():
+    host = restored_across_a_rotation()
+    host.write(f"{K3S}/db/etcd/member/snap/db", "its WAL was on another disk")
+    hook = host.attempt("k3s-prepare")
+    expect(hook.returncode == 0 and "Warning" not in hook.stderr, str(hook))
+    reconcile(host, FIRST)
+
+
+@test
 def k3s_starts_on_data_from_before_its_encryption_only_without_that_setting():
     host = running(FIRST)
     host.ctl("put", SECRET, "k8s")
