@@ -92,7 +92,7 @@ static struct init_source survey_etcd(struct setup *s, const char *dir)
     host_end_if_interrupted();
     if (p.error != NULL)
         refuse_unreadable(dir, p.error);
-    if (imported.import->n_source_members > 1)
+    if (imported.import->has_other_voters)
         refuse_one_of_several(
             dir, "On each, run `orloputl import DIR --data-dir NEW-DIR --name newest`, which prints a term "
                  "and an index. Pass the NEW-DIR with the highest term, and then the highest index, to --from.");

@@ -1,7 +1,7 @@
 /* init_from -- `orlopctl init --k3s --from SOURCE`: founds a cluster with the data of the orlop or etcd that k3s has used
  * as its datastore-endpoint. The source is only read.
  *
- * The directory of one of several members is refused, because it may lack acknowledged writes. */
+ * The directory of a member with other voters is refused, because it may lack acknowledged writes. */
 #ifndef ORLOP_CMD_ORLOPCTL_CLUSTER_INIT_FROM_H
 #define ORLOP_CMD_ORLOPCTL_CLUSTER_INIT_FROM_H
 

@@ -71,10 +71,12 @@ static void describe_source(struct import_job *job, const struct booted *b)
 
     job->result.source_member = text_printf(a, "%" PRIx64, b->member_id);
     job->result.source_term = kv_view_term(b->first->view);
-    for (const struct member_info *m = c->members; m < c->members + c->member_count; m++)
+    for (const struct member_info *m = c->members; m < c->members + c->member_count; m++) {
+        job->result.has_other_voters |= m->id != b->member_id && !m->is_learner;
         if (m->peer_url_count > 0)
             variables_set(&job->source_members, text_printf(a, "%" PRIx64, m->id),
                           text_printf(a, "%s=%s", m->name, m->peer_urls[0]));
+    }
 }
 
 static err_t save_snapshot(struct import_job *job, const char *data_dir, const char *path)

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 from k3s_files import CONFIG, TOKEN, bootstrap_key, has_run, with_etcd
-from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, attempt, etcdctl, expect, expect_equal, folder, run, test, until
+from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, attempt, etcdctl, expect, expect_equal, folder, free_port, run, test, until
 from testlib.host import DROP_IN, K3S, Host, token_in
 
 OBJECT = "/registry/namespaces/shop"
@@ -98,6 +98,15 @@ def one_of_several_members_is_refused_and_the_advice_finds_the_newest():
         for text in "snapshot save", advice:
             host.refuses(text, "init", "--k3s", "--dry-run", f"--from={behind.data_dir}", *host.identity())
         expect_migrated(host, newest([member.data_dir for member in store]))
+
+
+@test
+def the_only_voter_is_taken_although_it_has_a_learner():
+    for program in ORLOP, ETCD:
+        member = store_of_k3s(program)
+        member.ctl("member", "add", "learner", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+        member.kill()
+        expect_migrated(has_run(Host("a")), member.data_dir)
 
 
 @test
