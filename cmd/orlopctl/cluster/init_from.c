@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/managed/data_source.h"
-#include "base/os/scratch_dir.h"
+#include "base/os/folders.h"
 #include "cmd/orlopctl/k3s/k3s_survey.h"
 #include "cmd/orlopctl/k3s/migration.h"
 #include "cmd/orlopctl/past/point.h"
@@ -60,12 +60,14 @@ static Orloputl__Request import_request(const char *dir, Orloputl__Member *membe
     return (Orloputl__Request){.operation = ORLOPUTL__OPERATION__IMPORT, .member = member, .file = dir};
 }
 
-static const char *make_private_directory(struct ctl *c)
+/* On the member's disk, which needs room for that data anyway. */
+static const char *make_private_directory(struct setup *s)
 {
-    char *dir = text_printf(&c->arena, "%s/orlopctl-XXXXXX", scratch_dir());
+    const char *own = s->m.state_dir;
+    char *dir = text_printf(&s->c->arena, "%.*s/orlopctl-XXXXXX", (int)folders_existing_length(own), own);
 
     if (mkdtemp(dir) == NULL)
-        ctl_fail(CTL_IO, "cannot create a directory in %s: %s; set TMPDIR to another one", scratch_dir(),
+        ctl_fail(CTL_IO, "cannot create a directory on the disk of %s: %s; choose another disk with --data-dir", own,
                  strerror(errno));
     return dir;
 }
@@ -74,7 +76,7 @@ static const char *make_private_directory(struct ctl *c)
 static struct init_source survey_etcd(struct setup *s, const char *dir)
 {
     struct ctl *c = s->c;
-    const char *scratch = make_private_directory(c);
+    const char *scratch = make_private_directory(s);
     Orloputl__Member member = {.data_dir = ctl_text(c, "%s/data", scratch),
                                .name = s->m.name,
                                .peer_url = setup_peer_url(s),
@@ -83,7 +85,7 @@ static struct init_source survey_etcd(struct setup *s, const char *dir)
     Orloputl__Result imported;
     struct point p;
 
-    fprintf(stderr, "Reading %s, with a temporary copy in %s.\n", dir, scratch_dir());
+    fprintf(stderr, "Reading %s, with a temporary copy in %s.\n", dir, scratch);
     host_catch_signals();
     p.error = call_for(&u, import_request(dir, &member), &imported) == ORLOPUTL_OK ? NULL : u.message;
     if (p.error == NULL)

@@ -61,10 +61,10 @@ def k3s_gets_the_data_of_an_etcd_with_authentication():
     early.refuses("in use", "init", "--k3s", "--dry-run", f"--from={member.data_dir}", *early.identity())
     member.kill()
     early.write(f"{K3S}/token", "other")
-    early.env["TMPDIR"] = folder()
-    for source in snapshot, member.data_dir:
-        early.refuses("does not open", "init", "--k3s", "--dry-run", f"--from={source}", *early.identity())
-        expect_equal([*Path(early.env["TMPDIR"]).iterdir()], [], "the temporary files")
+    before = {*early.root.rglob("*")}
+    for source, scratch in (snapshot, folder()), (member.data_dir, f"{folder()}/missing"):  # only the member's disk needs room
+        early.refuses("does not open", "init", "--k3s", "--dry-run", f"--from={source}", *early.identity(), env={"TMPDIR": scratch})
+        expect_equal({*early.root.rglob("*"), *Path(scratch).glob("*")} - before, set(), "the temporary files")
         expect_migrated(has_run(Host("a")), source)
 
 
