@@ -12,8 +12,8 @@ import threading
 import zipfile
 from pathlib import Path
 
-from testlib import (ETCD, LONG, ORLOPUTL, Authority, Cluster, Member, Server, add_test, at_end, attempt, etcd_files, expect, expect_equal,
-                     fixture, folder, free_port, preloaded, run, served, spawn, test, until)
+from testlib import (CLIENTS, ETCD, LONG, ORLOPUTL, Authority, Cluster, Member, Server, add_test, at_end, attempt, etcd_files, expect,
+                     expect_equal, fixture, folder, free_port, preloaded, run, served, spawn, test, until)
 from testlib.host import K3S, Host, bootstrap_key
 from testlib.kine import Kine, by_key
 
@@ -551,14 +551,19 @@ def snapshots_zipped_or_not():
 
 @test
 def an_import_through_kine_becomes_the_cluster_of_init():
-    kine, host, imported = Kine(), Host("a"), f"{folder()}/imported"
+    """The steps of docs/migrate/from-k3s.md#migrate-by-hand."""
+    kine, host, imported, url = Kine(), Host("a"), f"{folder()}/imported", f"unix://{folder()}/kine.sock"
     kine.put(bootstrap_key("password"), b"keys")
     kine.put("/registry/secrets/shop/db", b"secret")
     host.write(f"{K3S}/token", "password")
     host.write(f"{K3S}/cred/passwd", "")
     host.write("etc/rancher/k3s/config.yaml", "datastore-endpoint: postgres://db\n")
     host.refuses("from-k3s.md#migrate-by-hand", "init", "--k3s", *host.identity())
-    run(ORLOPUTL, "import", "--from-endpoint", kine.url, "--data-dir", imported)
+    kine.server.close()
+    reader = Server(["--listen-address", url, "--metrics-bind-address", "0"], program=f"{CLIENTS}/kine", cwd=folder(),
+                    env={"KINE_ENDPOINT": f"sqlite://{kine.database}"})
+    reader.wait_log("Kine available")
+    run(ORLOPUTL, "import", "--from-endpoint", url, "--data-dir", imported)
     host.write("etc/rancher/k3s/config.yaml", "")
     host.set_up("init", "--k3s", "--from", imported).start()
     expect_equal(host.as_k3s("get", "/registry/secrets/shop/db", "--print-value-only").strip(), "secret", "the Secret")
