@@ -147,7 +147,7 @@ tests:
           - exp_labels: {severity: warning, job: c, instance: "1"}
             exp_annotations:
               summary: p99 WAL fsync latency of 1 is 243.2ms
-              description: Every write waits for an fsync. The disk is slow, or shared with other processes.
+              description: The disk is slow, or shared with other processes. Writes wait for it whenever the quorum needs this member.
               runbook_url: docs/operate/alerts.md#orlopdiskslow
       - eval_time: 3h
         alertname: OrlopPrefixGrows
@@ -173,7 +173,7 @@ tests:
           - exp_labels: {severity: critical, job: a, instance: "1", proof: dial}
             exp_annotations:
               summary: The proof of dial fails on 1
-              description: It cannot serve, or a link to another member is impaired. `orlopctl doctor` gives the reason.
+              description: Its disk hangs, it cannot serve, or a link to another member is impaired. Restart no other member. `orlopctl doctor` gives the reason.
               runbook_url: docs/operate/alerts.md#orlopprooffailing
       - eval_time: 10m
         alertname: OrlopCertificateExpires
