@@ -250,7 +250,7 @@ static void take_leases(struct node *n, const struct applied_run *run)
     for (size_t i = 0; i < run->lease_count; i++)
         if (run->leases[i].kind == LEASE_GRANTED)
             lessor_grant(&n->lessor, run->leases[i].id, run->leases[i].ttl, 1000);
-        else
+        else if (run->leases[i].kind == LEASE_REVOKED)
             lessor_revoked(&n->lessor, run->leases[i].id);
 }
 
