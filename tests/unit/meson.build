@@ -167,9 +167,13 @@ unit_tests = [
     ['server/auth/auth_secret_test.c', [auth_dep, crypto_dep]],
 ]
 
+# Under ASan, these take most of the time of all, so only the full run has them on that build.
+slow_under_asan = ['backup_test', 'kv_backend_test', 'kv_count_test', 'kv_snapshot_test', 'kv_store_test', 'kv_upkeep_test',
+    'kv_visit_test', 'rocksdb_history_test', 'watch_hub_test']
+
 if criterion_dep.found()
     support_lib = static_library('support', 'support/leak_check.c', 'support/no_diff.c', include_directories: top_inc)
-    unit_programs = []
+    quick_programs = []
     foreach t : unit_tests
         name = fs.stem(t[0])
         program = executable(name, t[0], link_whole: support_lib, dependencies: t[1] + [criterion_dep, test_lib_dep],
@@ -180,8 +184,11 @@ if criterion_dep.found()
         foreach folder : ['proto/', 'raft/', 'server/apply/', 'server/node/', 'storage/kv/', 'watch/']
             suites += t[0].startswith(folder) ? 'core' : []
         endforeach
+        if name not in slow_under_asan
+            suites += 'quick'
+            quick_programs += program
+        endif
         test(name, program, suite: suites, timeout: 300, args: ['--jobs', '1'])
-        unit_programs += program
     endforeach
-    alias_target('unit-tests', unit_programs)
+    alias_target('quick-unit-tests', quick_programs)
 endif
