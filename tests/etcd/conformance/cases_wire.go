@@ -255,6 +255,8 @@ func init() {
 			c := s.h2()
 			id := c.open(false, grpcFields(p))
 			c.data(id, false, rangeMsg())
+			// For an unknown method, orlop resets the stream from a timer, which is late on a busy machine.
+			c.wait(callWait, func() bool { return c.stream(id).rst })
 			s.note("no half-close, "+p, c.outcome(id, callWait))
 			c.close()
 		}
