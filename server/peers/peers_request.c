@@ -21,6 +21,7 @@
 
 enum {
     PROBE_TIMEOUT_MS = 3000,
+    SUSPEND_MS_MIN = 100, /* less may be a pause between two readings of the clocks */
     PROBE_BYTES_MAX = 1024,
     POST_SMALL_BYTES = 4096, /* any usable link carries that well within the timeout */
     POST_ANSWER_BYTES_MAX = 64 * 1024,
@@ -763,10 +764,24 @@ static void keep_clock(struct peer *peer, int64_t unix_ns)
     peer->stats.clock.error_ms = half_trip_ms;
 }
 
+struct probe {
+    struct peers *p;
+    uint64_t id;
+    int64_t suspended_ms; /* when it was sent */
+};
+
+/* The time that this machine has spent suspended. */
+static int64_t suspended_ms(void)
+{
+    return (int64_t)(clock_uptime_ms() - clock_monotonic_ms());
+}
+
 static void on_probed(void *ctx, const struct peers_response *response)
 {
-    struct posted *probe = ctx;
+    struct probe *probe = ctx;
     struct peer *peer = peers_find(probe->p, probe->id);
+    /* The round trip does not count a suspend, so the peer's clock would seem to be behind by that time. */
+    const bool spans_suspend = suspended_ms() - probe->suspended_ms > SUSPEND_MS_MIN;
     int64_t theirs, ours;
 
     mem_free(probe);
@@ -778,7 +793,7 @@ static void on_probed(void *ctx, const struct peers_response *response)
     peer->stats.round_trip_ns = response->elapsed_ns;
     histogram_observe(peer->round_trips, response->elapsed_ns);
     ours = (int64_t)clock_unix_ns() - (int64_t)response->elapsed_ns / 2;
-    if (!find_time(response->body, &theirs))
+    if (spans_suspend || !find_time(response->body, &theirs))
         return;
     note_clock(peer, theirs - ours);
     keep_clock(peer, theirs);
@@ -786,7 +801,7 @@ static void on_probed(void *ctx, const struct peers_response *response)
 
 void request_probe(struct peer *peer)
 {
-    struct posted *probe = mem_zalloc(sizeof *probe);
+    struct probe *probe = mem_zalloc(sizeof *probe);
     struct peers_request request = {.method = "GET",
                                     .path = "/raft/probing",
                                     .timeout_ms = PROBE_TIMEOUT_MS,
@@ -795,7 +810,7 @@ void request_probe(struct peer *peer)
                                     .done = on_probed,
                                     .ctx = probe};
 
-    *probe = (struct posted){peer->p, peer->id};
+    *probe = (struct probe){peer->p, peer->id, suspended_ms()};
     peer->probing = true;
     submit(&peer->endpoint, new_call(peer->p, &request));
 }

@@ -544,6 +544,30 @@ Test(peers, probes_measure_the_round_trip_and_the_clocks)
     world_end(w);
 }
 
+static _Atomic time_t suspended_seconds;
+
+/* A suspend moves the wall clock and the uptime, and not the monotonic clock. */
+int clock_gettime(clockid_t clock, struct timespec *t)
+{
+    __typeof__(&clock_gettime) real = (__typeof__(&clock_gettime))dlsym(RTLD_NEXT, "clock_gettime");
+    const int status = real(clock, t);
+
+    if (clock == CLOCK_REALTIME || clock == CLOCK_BOOTTIME)
+        t->tv_sec += suspended_seconds;
+    return status;
+}
+
+Test(peers, a_probe_that_spans_a_suspend_measures_no_clock)
+{
+    struct world *w = cluster_of(2, NULL);
+
+    TURN_UNTIL(w, (suspended_seconds += 3600, stats(w, 1, 2).round_trip_ns > 0));
+    cr_expect_eq(stats(w, 1, 2).clock.uptime_ms, 0);
+    cr_expect_not(log_has(w, "clock drift"));
+    TURN_UNTIL(w, stats(w, 1, 2).clock.uptime_ms != 0);
+    world_end(w);
+}
+
 /* --- requests ---------------------------------------------------------------------------------------------------------------- */
 
 struct heard {
