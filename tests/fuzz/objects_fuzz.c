@@ -45,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     object_view_whole(&out, change.key, change.before);
     object_view_title(&out, change.key, change.after);
     object_view_change(&out, change);
+    object_view_change_json(&out, change);
     assert(printable_is(buf_bytes(&out), "\n"));
     buf_deinit(&out);
     return 0;

@@ -159,6 +159,7 @@ unit_tests = [
     ['cmd/orlopctl/changes/change_index_test.c', [base_dep, declare_dependency(sources: '../../cmd/orlopctl/changes/change_index.c')]],
     ['cmd/orlopctl/cluster/plans_test.c', [plans_dep]],
     ['cmd/orlopctl/doctor/rules_test.c', [doctor_rules_dep]],
+    ['cmd/orlopctl/objects/field_changes_test.c', [base_dep, json_read_dep, declare_dependency(sources: tree_sources)]],
     ['cmd/orlopctl/objects/edits_test.c', [base_dep, declare_dependency(sources: '../../cmd/orlopctl/objects/edits.c')]],
     ['base/cli/cli_test.c', [cli_dep]],
     ['server/apply/auth_apply_test.c', [node_dep, fake_dep]],

@@ -3,26 +3,10 @@
 #include "base/json/write.h"
 #include "cmd/orlopctl/extra/routine.h"
 #include "cmd/orlopctl/objects/field_changes.h"
+#include "cmd/orlopctl/objects/managers.h"
 #include "cmd/orlopctl/print/object_view.h"
 
-enum { FIELDS_MAX = 20 };
-
-static void write_side(struct buf *out, const char *name, struct bytes text)
-{
-    if (bytes_eq(text, BYTES_LIT(FIELD_ABSENT)))
-        json_write_null(out, name);
-    else
-        json_write_styled(out, name, text, JSON_STYLE_LOG);
-}
-
-static void write_field(void *out, const struct field_change *f)
-{
-    json_begin_object(out, NULL);
-    json_write_styled(out, "path", bytes_eq(f->path, BYTES_LIT(".")) ? BYTES_LIT("value") : f->path, JSON_STYLE_LOG);
-    write_side(out, "before", f->before);
-    write_side(out, "after", f->after);
-    json_end_object(out);
-}
+enum { FIELDS_MAX = 200 }; /* the index keeps them in memory */
 
 /* NULL: the side is absent, or its value cannot be shown. */
 static const struct tree *tree_of(struct arena *arena, const struct readable *r)
@@ -38,7 +22,7 @@ static void write_fields(struct buf *out, struct arena *arena, const struct read
 
     json_begin_array(out, "fields");
     if (a != NULL && b != NULL)
-        count = field_changes_list(a, b, FIELDS_MAX, write_field, out);
+        count = field_changes_list(a, b, FIELDS_MAX, field_change_write_json, out);
     json_end_array(out);
     json_write_uint(out, "more_fields", count > FIELDS_MAX ? count - FIELDS_MAX : 0);
 }
@@ -53,7 +37,7 @@ static void write_names(struct buf *out, const struct readable *before, const st
     json_write_styled(out, "object", buf_bytes(&text), JSON_STYLE_LOG);
     buf_clear(&text);
     if (after != NULL)
-        object_view_managers(&text, before == NULL ? NULL : before->managers, after->managers);
+        managers_name(&text, before, after);
     json_write_styled(out, "manager", buf_bytes(&text), JSON_STYLE_LOG);
     buf_deinit(&text);
 }

@@ -6,6 +6,7 @@
 #include "base/encoding/quote.h"
 #include "base/encoding/text.h"
 #include "base/fnv.h"
+#include "base/min.h"
 #include "cmd/orlopctl/objects/edits.h"
 
 enum { LINES_MAX = 1 << 17 }; /* a text with more lines is compared as a whole */
@@ -22,8 +23,9 @@ struct item {
     const struct tree *tree;
     size_t position;
     struct bytes name; /* for matching by name */
-    bool is_matched;
-    uint64_t hash; /* for matching by subsequence */
+    const struct item *match;
+    uint64_t hash;     /* for matching by subsequence */
+    struct bytes json; /* for matching by likeness */
 };
 
 struct items {
@@ -90,20 +92,29 @@ static void append_name(struct buf *path, struct bytes name, bool is_member)
     buf_append_byte(path, ']');
 }
 
-static void compare_by_name(struct comparison *c, struct items a, struct items b, bool are_members)
+static void compare_named(struct comparison *c, const struct item *a, const struct item *b, bool are_members)
 {
     const size_t path_len = c->path.len;
 
+    append_name(&c->path, (a ?: b)->name, are_members);
+    compare(c, a == NULL ? NULL : a->tree, b == NULL ? NULL : b->tree);
+    c->path.len = path_len;
+}
+
+/* The order of the next items of two sorted sides. A side that has none left comes last. */
+static int order_of_next(struct items a, size_t i, struct items b, size_t k)
+{
+    return i == a.count ? 1 : k == b.count ? -1 : bytes_cmp(a.at[i].name, b.at[k].name);
+}
+
+static void compare_members(struct comparison *c, struct items a, struct items b)
+{
     qsort(a.at, a.count, sizeof *a.at, order_by_name);
     qsort(b.at, b.count, sizeof *b.at, order_by_name);
     for (size_t i = 0, k = 0; i < a.count || k < b.count;) {
-        const int order = i == a.count ? 1 : k == b.count ? -1 : bytes_cmp(a.at[i].name, b.at[k].name);
+        const int order = order_of_next(a, i, b, k);
 
-        if (order == 0)
-            a.at[i].is_matched = b.at[k].is_matched = true;
-        append_name(&c->path, order <= 0 ? a.at[i].name : b.at[k].name, are_members);
-        compare(c, order <= 0 ? a.at[i].tree : NULL, order >= 0 ? b.at[k].tree : NULL);
-        c->path.len = path_len;
+        compare_named(c, order <= 0 ? &a.at[i] : NULL, order >= 0 ? &b.at[k] : NULL, true);
         i += order <= 0;
         k += order >= 0;
     }
@@ -128,33 +139,74 @@ static bool name_by(struct items items, const char *key)
     return are_distinct;
 }
 
-static struct tree *matched_names(struct comparison *c, struct items items)
+static struct items sorted_by_name(struct comparison *c, struct items items)
 {
-    struct tree *names = tree_new(&c->arena, TREE_ARRAY, (struct bytes){0});
+    const size_t bytes = items.count * sizeof *items.at;
 
-    qsort(items.at, items.count, sizeof *items.at, order_by_position);
-    for (size_t i = 0; i < items.count; i++) {
-        if (items.at[i].is_matched)
-            tree_add(names, (struct bytes){0}, tree_new(&c->arena, TREE_STRING, items.at[i].name));
-    }
-    return names;
+    items.at = memcpy(arena_alloc(&c->arena, bytes + 1), items.at, bytes);
+    qsort(items.at, items.count, sizeof *items.at, order_by_name);
+    return items;
 }
 
-/* The order has a meaning in some lists, such as initContainers and env. */
-static void compare_order(struct comparison *c, struct items a, struct items b)
+static void match_by_name(struct comparison *c, struct items a, struct items b)
 {
-    const struct tree *before = matched_names(c, a), *after = matched_names(c, b);
-    const struct tree *x = before->first, *y = after->first;
-    const size_t path_len = c->path.len;
+    const struct items x = sorted_by_name(c, a), y = sorted_by_name(c, b);
 
-    while (x != NULL && y != NULL && bytes_eq(x->text, y->text)) {
-        x = x->next;
-        y = y->next;
+    for (size_t i = 0, k = 0; i < x.count && k < y.count;) {
+        const int order = order_of_next(x, i, y, k);
+
+        if (order == 0) {
+            a.at[x.at[i].position].match = &b.at[y.at[k].position];
+            b.at[y.at[k].position].match = &a.at[x.at[i].position];
+        }
+        i += order <= 0;
+        k += order >= 0;
     }
-    if (x == NULL)
+}
+
+static struct bytes json_of(struct comparison *c, const struct tree *t)
+{
+    struct buf json = {0};
+    struct bytes text;
+
+    tree_write(&json, t);
+    text = arena_copy(&c->arena, buf_bytes(&json));
+    buf_deinit(&json);
+    return text;
+}
+
+/* One leaf, such as ["a","b"]. */
+static const struct tree *names_of(struct comparison *c, struct items items)
+{
+    struct tree names = {.kind = TREE_ARRAY};
+
+    for (size_t i = 0; i < items.count; i++)
+        tree_add(&names, (struct bytes){0}, tree_new(&c->arena, TREE_STRING, items.at[i].name));
+    return tree_new(&c->arena, TREE_LITERAL, json_of(c, &names));
+}
+
+/* The order has a meaning in some lists, such as initContainers and env. It is reported unless the elements that remain
+ * keep theirs, and the new ones follow them. */
+static void compare_named_elements(struct comparison *c, struct items a, struct items b)
+{
+    const size_t path_len = c->path.len;
+    size_t remaining = 0;
+    bool is_in_order = true;
+
+    match_by_name(c, a, b);
+    for (size_t i = 0; i < a.count; i++) {
+        compare_named(c, &a.at[i], a.at[i].match, false);
+        if (a.at[i].match != NULL)
+            is_in_order &= a.at[i].match->position == remaining++;
+    }
+    for (size_t k = 0; k < b.count; k++) {
+        if (b.at[k].match == NULL)
+            compare_named(c, NULL, &b.at[k], false);
+    }
+    if (is_in_order)
         return;
     buf_append_str(&c->path, " (order)");
-    report(c, before, after);
+    report(c, names_of(c, a), names_of(c, b));
     c->path.len = path_len;
 }
 
@@ -193,6 +245,59 @@ static void compare_by_position(struct comparison *c, struct items a, struct ite
 {
     for (size_t i = 0; i < a.count || i < b.count; i++)
         compare_items(c, i < a.count ? &a.at[i] : NULL, i < b.count ? &b.at[i] : NULL, are_lines);
+}
+
+/* The bytes that are the same at the beginning and at the end. */
+static size_t likeness(struct bytes a, struct bytes b)
+{
+    const size_t len = min_size(a.len, b.len);
+    size_t head = 0, tail = 0;
+
+    while (head < len && a.data[head] == b.data[head])
+        head++;
+    while (head + tail < len && a.data[a.len - 1 - tail] == b.data[b.len - 1 - tail])
+        tail++;
+    return head + tail;
+}
+
+/* The index of the first candidate that is most like `item`. */
+static size_t most_alike(const struct item *item, struct items candidates)
+{
+    size_t best = 0, best_likeness = 0;
+
+    for (size_t i = 0; i < candidates.count; i++) {
+        const size_t found = likeness(item->json, candidates.at[i].json);
+
+        if (found > best_likeness) {
+            best = i;
+            best_likeness = found;
+        }
+    }
+    return best;
+}
+
+/* `b` replaces `a`. Of the longer run, the items that are least like those of the other count as removed or added. */
+static void compare_runs(struct comparison *c, struct items a, struct items b, bool are_lines)
+{
+    struct items *const longer = a.count > b.count ? &a : &b, *const shorter = longer == &a ? &b : &a;
+
+    if (shorter->count > 0 && shorter->count < longer->count) {
+        for (size_t i = 0; i < a.count; i++)
+            a.at[i].json = json_of(c, a.at[i].tree);
+        for (size_t i = 0; i < b.count; i++)
+            b.at[i].json = json_of(c, b.at[i].tree);
+    }
+    while (shorter->count > 0 && shorter->count < longer->count) {
+        const size_t passed = most_alike(shorter->at, slice(*longer, 0, longer->count - shorter->count + 1));
+
+        compare_by_position(c, slice(a, 0, longer == &a ? passed : 0), slice(b, 0, longer == &b ? passed : 0),
+                            are_lines);
+        *longer = slice(*longer, passed, longer->count);
+        compare_items(c, a.at, b.at, are_lines);
+        a = slice(a, 1, a.count);
+        b = slice(b, 1, b.count);
+    }
+    compare_by_position(c, a, b, are_lines);
 }
 
 static bool have_equal_hashes(const void *ctx, size_t a_index, size_t b_index)
@@ -239,7 +344,7 @@ static void compare_sequences(struct comparison *c, struct items a, struct items
         if (edits.are_too_many)
             report_too_many(c, e, are_lines);
         else
-            compare_by_position(c, slice(a, e.a_from, e.a_to), slice(b, e.b_from, e.b_to), are_lines);
+            compare_runs(c, slice(a, e.a_from, e.a_to), slice(b, e.b_from, e.b_to), are_lines);
     }
     compare_by_position(c, slice(a, done.a_to, a.count), slice(b, done.b_to, b.count), are_lines);
 }
@@ -252,8 +357,7 @@ static void compare_arrays(struct comparison *c, struct items a, struct items b,
 
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         if (keys[i] != NULL && name_by(a, keys[i]) && name_by(b, keys[i])) {
-            compare_by_name(c, a, b, false);
-            compare_order(c, a, b);
+            compare_named_elements(c, a, b);
             return;
         }
     }
@@ -283,29 +387,43 @@ static struct items lines_of(struct comparison *c, struct bytes text)
     return items_of(c, &lines);
 }
 
-static bool has_lines(const struct tree *t)
+bool compare_has_lines(const struct tree *t)
 {
     const size_t count = t != NULL && t->kind == TREE_STRING ? count_lines(t->text) : 0;
 
     return count > 1 && count <= LINES_MAX;
 }
 
+static void compare_inside(struct comparison *c, const struct tree *a, const struct tree *b)
+{
+    const struct tree *either = a ?: b;
+
+    if (either->kind == TREE_OBJECT)
+        compare_members(c, items_of(c, a), items_of(c, b));
+    else if (either->kind == TREE_ARRAY)
+        compare_arrays(c, items_of(c, a), items_of(c, b), either->merge_key);
+    else
+        compare_sequences(c, lines_of(c, a->text), lines_of(c, b->text), true);
+}
+
 static void compare(struct comparison *c, const struct tree *a, const struct tree *b)
 {
-    const struct tree *either = a != NULL ? a : b;
-    const bool are_both = a != NULL && b != NULL;
-    const bool have_children = (a != NULL && a->first != NULL) || (b != NULL && b->first != NULL);
+    const bool are_of_a_kind = a != NULL && b != NULL && a->kind == b->kind;
 
-    if (either == NULL || (are_both && !have_children && a->kind == b->kind && bytes_eq(a->text, b->text)))
-        return;
-    if (has_lines(a) && has_lines(b))
-        compare_sequences(c, lines_of(c, a->text), lines_of(c, b->text), true);
-    else if (!have_children || (are_both && a->kind != b->kind))
+    if (are_of_a_kind && a->first != NULL && b->first != NULL)
+        compare_inside(c, a, b);
+    else if (are_of_a_kind ? a->first != b->first || !bytes_eq(a->text, b->text) : a != b)
         report(c, a, b);
-    else if (either->kind == TREE_OBJECT)
-        compare_by_name(c, items_of(c, a), items_of(c, b), true);
-    else
-        compare_arrays(c, items_of(c, a), items_of(c, b), either->merge_key);
+}
+
+void compare_parts(struct bytes path, const struct tree *before, const struct tree *after, compare_fn *found, void *ctx)
+{
+    struct comparison c = {.found = found, .ctx = ctx};
+
+    buf_append_bytes(&c.path, path);
+    compare_inside(&c, before, after);
+    arena_deinit(&c.arena);
+    buf_deinit(&c.path);
 }
 
 size_t compare_trees(const struct tree *before, const struct tree *after, compare_fn *found, void *ctx)

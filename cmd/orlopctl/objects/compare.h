@@ -1,4 +1,7 @@
-/* compare -- the differences between two JSON values, leaf by leaf.
+/* compare -- the differences between two JSON values.
+ *
+ * A difference is a leaf that has changed, or the highest node that appears, disappears, changes its type, or is empty on
+ * one side. So the first value and the differences determine the second, apart from the order of an object's members.
  *
  * Members of objects are matched by name. Elements of arrays are matched by their merge key, or by `name` or `type`, if
  * that identifies every element. Other elements, and the lines of a text, are matched by a longest common subsequence
@@ -16,5 +19,9 @@ typedef void compare_fn(void *ctx, struct bytes path, const struct tree *before,
 
 /* Returns the number of differences. Either tree may be NULL, and so may `found`. */
 size_t compare_trees(const struct tree *before, const struct tree *after, compare_fn *found, void *ctx);
+bool compare_has_lines(const struct tree *t); /* it is a text that can be compared line by line; `t` may be NULL */
+/* Looks into the difference at `path`: two such texts, or an object or array on one side and NULL on the other. */
+void compare_parts(struct bytes path, const struct tree *before, const struct tree *after, compare_fn *found,
+                   void *ctx);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/encoding/size.h"
 #include "base/encoding/visible.h"
 #include "base/err.h"
+#include "base/json/write.h"
 #include "base/min.h"
 #include "base/utf8.h"
 #include "cmd/orlopctl/objects/compare.h"
@@ -13,6 +14,7 @@
 enum {
     CONTEXT_BYTES = 20, /* shown on each side of a change in a long value */
     EDIT_BYTES_MAX = FIELD_VALUE_BYTES_MAX - 2 * CONTEXT_BYTES,
+    FEW_PLACES = 3, /* so many are listed even if most of the value has changed */
 };
 
 /* --- one value -------------------------------------------------------------------------------- */
@@ -75,13 +77,23 @@ void field_changes_reveal(struct buf *text)
     *text = out;
 }
 
-/* Whether it would be misread without quotes: as nothing, as one of our words, or as another type. */
+/* Whether it would be misread without quotes: as nothing, or as one of our words. */
 static bool needs_quotes(const struct tree *t)
 {
     const struct bytes text = t->text;
 
     return t->kind != TREE_STRING || text.len == 0 || visible_prefix(text) < text.len ||
            strchr(" \"(", text.data[0]) != NULL || text.data[text.len - 1] == ' ';
+}
+
+/* Of a string that is not empty. Beside another value, the quotes of both sides tell the types. */
+static bool looks_like_another_type(struct bytes text)
+{
+    struct arena arena = {0};
+    const bool result = text.data[0] == '{' || text.data[0] == '[' || tree_parse(&arena, text, 0) != NULL;
+
+    arena_deinit(&arena);
+    return result;
 }
 
 /* Both sides are quoted or neither, so that their texts differ only where the values do. */
@@ -91,7 +103,7 @@ static struct buf text_of(const struct tree *t, const struct tree *other)
 
     if (t == NULL || t->kind == TREE_MASKED)
         buf_append_str(&text, t == NULL ? FIELD_ABSENT : TREE_MASK);
-    else if (needs_quotes(t) || (other != NULL && needs_quotes(other)))
+    else if (needs_quotes(t) || (other != NULL ? needs_quotes(other) : looks_like_another_type(t->text)))
         tree_write(&text, t);
     else
         buf_append_bytes(&text, t->text);
@@ -127,7 +139,8 @@ static struct buf excerpt(struct bytes text, size_t from, size_t to)
 /* --- the changes of one field ----------------------------------------------------------------- */
 
 struct listing {
-    size_t count, count_max;
+    size_t count, count_max; /* of fields */
+    size_t change_count;     /* of the current field */
     field_change_fn *found;
     void *ctx;
 };
@@ -136,17 +149,43 @@ struct field {
     struct buf path, a, b;
 };
 
+static struct field field_of(struct bytes path, const struct tree *before, const struct tree *after)
+{
+    struct field f = {.a = text_of(before, after), .b = text_of(after, before)};
+
+    buf_append_bytes(&f.path, path.len > 0 ? path : BYTES_LIT("."));
+    field_changes_reveal(&f.path);
+    return f;
+}
+
+static void field_deinit(struct field *f)
+{
+    buf_deinit(&f->path);
+    buf_deinit(&f->a);
+    buf_deinit(&f->b);
+}
+
 static void report(struct listing *l, const struct field *f, struct edit e)
 {
     struct buf a, b;
 
-    if (l->count++ >= l->count_max)
+    if (l->count > l->count_max || l->change_count++ >= FIELD_CHANGES_MAX)
         return;
     a = excerpt(buf_bytes(&f->a), e.a_from, e.a_to);
     b = excerpt(buf_bytes(&f->b), e.b_from, e.b_to);
     l->found(l->ctx, &(struct field_change){buf_bytes(&f->path), buf_bytes(&a), buf_bytes(&b)});
     buf_deinit(&a);
     buf_deinit(&b);
+}
+
+static void report_rest(struct listing *l, struct bytes path)
+{
+    const size_t rest = l->change_count - FIELD_CHANGES_MAX;
+    struct field f = field_of(path, NULL, NULL);
+
+    buf_printf(&f.path, " (%zu more %s)", rest, rest == 1 ? "change" : "changes");
+    l->found(l->ctx, &(struct field_change){buf_bytes(&f.path), BYTES_LIT("…"), BYTES_LIT("…")});
+    field_deinit(&f);
 }
 
 static bool are_equal_bytes(const void *ctx, size_t a_index, size_t b_index)
@@ -163,46 +202,103 @@ static bool can_join(struct edit first, struct edit next)
            next.b_to - first.b_from <= EDIT_BYTES_MAX;
 }
 
+static struct edit joined(struct edit first, struct edit last)
+{
+    return (struct edit){first.a_from, last.a_to, first.b_from, last.b_to};
+}
+
+/* Joins the edits in place. What two unrelated values share is chance, as in two certificates, so a value that has lost
+ * over a quarter of its bytes in many places counts as replaced. */
+static struct edits places_of(struct edits edits, size_t a_len)
+{
+    size_t count = 0, lost = 0;
+
+    for (size_t i = 0; i < edits.count; i++) {
+        lost += edits.at[i].a_to - edits.at[i].a_from;
+        if (count > 0 && can_join(edits.at[count - 1], edits.at[i]))
+            edits.at[count - 1] = joined(edits.at[count - 1], edits.at[i]);
+        else
+            edits.at[count++] = edits.at[i];
+    }
+    if (count > FEW_PLACES && lost > a_len / 4) {
+        edits.at[0] = joined(edits.at[0], edits.at[count - 1]);
+        count = 1;
+    }
+    edits.count = count;
+    return edits;
+}
+
 static void report_places(struct listing *l, struct field *f)
 {
     struct arena arena = {0};
-    const struct edits edits = edits_find(&arena, &(struct sequences){f->a.len, f->b.len, are_equal_bytes, f});
+    const struct edits places =
+        places_of(edits_find(&arena, &(struct sequences){f->a.len, f->b.len, are_equal_bytes, f}), f->a.len);
 
-    if (edits.are_too_many)
+    if (places.are_too_many)
         buf_append_str(&f->path, " (" EDITS_TOO_MANY ")");
-    for (size_t i = 0; i < edits.count;) {
-        struct edit joined = edits.at[i++];
-
-        for (; i < edits.count && can_join(joined, edits.at[i]); i++) {
-            joined.a_to = edits.at[i].a_to;
-            joined.b_to = edits.at[i].b_to;
-        }
-        report(l, f, joined);
-    }
+    for (size_t i = 0; i < places.count; i++)
+        report(l, f, places.at[i]);
     arena_deinit(&arena);
+}
+
+/* Of a leaf, or of one line of a text. */
+static void add_value(void *ctx, struct bytes path, const struct tree *before, const struct tree *after)
+{
+    struct listing *l = ctx;
+    struct field f = field_of(path, before, after);
+
+    if (max_u64(f.a.len, f.b.len) > FIELD_VALUE_BYTES_MAX && before != NULL && after != NULL &&
+        before->kind == after->kind && !bytes_eq(buf_bytes(&f.a), buf_bytes(&f.b)))
+        report_places(l, &f);
+    else
+        report(l, &f, (struct edit){0, f.a.len, 0, f.b.len});
+    field_deinit(&f);
+}
+
+/* Replaces the text of an object or array that would be cut. */
+static bool elide(const struct tree *t, struct buf *text)
+{
+    if (t == NULL || t->first == NULL || text->len <= FIELD_VALUE_BYTES_MAX)
+        return false;
+    buf_clear(text);
+    buf_append_str(text, t->kind == TREE_OBJECT ? "{…}" : "[…]");
+    return true;
+}
+
+static compare_fn add_field;
+
+/* One side at least is an object or array with parts. */
+static void add_node(struct listing *l, struct bytes path, const struct tree *before, const struct tree *after)
+{
+    struct field f = field_of(path, before, after);
+    const bool lists_before = elide(before, &f.a), lists_after = elide(after, &f.b);
+
+    report(l, &f, (struct edit){0, f.a.len, 0, f.b.len});
+    field_deinit(&f);
+    if (lists_before)
+        compare_parts(path, before, NULL, add_field, l);
+    if (lists_after)
+        compare_parts(path, NULL, after, add_field, l);
 }
 
 static void add_field(void *ctx, struct bytes path, const struct tree *before, const struct tree *after)
 {
     struct listing *l = ctx;
-    struct field f = {0};
 
-    if (l->count >= l->count_max) {
-        l->count++;
+    l->count++;
+    l->change_count = 0;
+    if ((before != NULL && before->first != NULL) || (after != NULL && after->first != NULL)) {
+        add_node(l, path, before, after);
         return;
     }
-    f.a = text_of(before, after);
-    f.b = text_of(after, before);
-    buf_append_bytes(&f.path, path.len > 0 ? path : BYTES_LIT("."));
-    field_changes_reveal(&f.path);
-    if (max_u64(f.a.len, f.b.len) > FIELD_VALUE_BYTES_MAX && before != NULL && after != NULL &&
-        before->kind == TREE_STRING && after->kind == TREE_STRING && !bytes_eq(buf_bytes(&f.a), buf_bytes(&f.b)))
-        report_places(l, &f);
+    if (l->count > l->count_max)
+        return;
+    if (compare_has_lines(before) && compare_has_lines(after))
+        compare_parts(path, before, after, add_value, l);
     else
-        report(l, &f, (struct edit){0, f.a.len, 0, f.b.len});
-    buf_deinit(&f.path);
-    buf_deinit(&f.a);
-    buf_deinit(&f.b);
+        add_value(l, path, before, after);
+    if (l->change_count > FIELD_CHANGES_MAX)
+        report_rest(l, path);
 }
 
 size_t field_changes_list(const struct tree *before, const struct tree *after, size_t count_max, field_change_fn *found,
@@ -212,4 +308,21 @@ size_t field_changes_list(const struct tree *before, const struct tree *after, s
 
     compare_trees(before, after, add_field, &l);
     return l.count;
+}
+
+static void write_side(struct buf *out, const char *name, struct bytes text)
+{
+    if (bytes_eq(text, BYTES_LIT(FIELD_ABSENT)))
+        json_write_null(out, name);
+    else
+        json_write_styled(out, name, text, JSON_STYLE_LOG);
+}
+
+void field_change_write_json(void *out, const struct field_change *f)
+{
+    json_begin_object(out, NULL);
+    json_write_styled(out, "path", bytes_eq(f->path, BYTES_LIT(".")) ? BYTES_LIT("value") : f->path, JSON_STYLE_LOG);
+    write_side(out, "before", f->before);
+    write_side(out, "after", f->after);
+    json_end_object(out);
 }

@@ -1,4 +1,4 @@
-/* object_view -- Kubernetes objects and other JSON, as they are shown on a terminal.
+/* object_view -- Kubernetes objects and other JSON, as they are shown to people.
  *
  * Every function reads values through readable_shown(), so none can show a value of a Secret. All output is printable.
  * A function that returns false has appended nothing, and the caller shows the value as text or bytes. */
@@ -10,8 +10,6 @@
 /* "v1 Pod default/web-1", or that the value is encrypted, masked or CBOR. False: the value is no Kubernetes object. */
 bool object_view_title(struct buf *out, struct bytes key, struct bytes value);
 bool object_view_title_of(struct buf *out, const struct readable *r); /* the same, from readable_shown() */
-/* The field managers that made a write, separated by commas, from the managedFields before and after it. */
-void object_view_managers(struct buf *out, const struct tree *earlier, const struct tree *later);
 /* The object as indented JSON, without a last newline. False: the value is no Kubernetes object. */
 bool object_view_whole(struct buf *out, struct bytes key, struct bytes value);
 
@@ -24,5 +22,7 @@ struct object_change {
 /* Continues the line that names the key: the field managers that made the change, and then a line for each field. False:
  * one of the values cannot be read as JSON. */
 bool object_view_change(struct buf *out, struct object_change change);
+/* The same fields as the member "fields" of a JSON object. It is left out if one of the values cannot be read. */
+void object_view_change_json(struct buf *out, struct object_change change);
 
 #endif
