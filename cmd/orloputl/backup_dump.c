@@ -3,6 +3,7 @@
  * If the log leads from the first to the later one, one replay serves both, and only the values that differ are read. */
 #include <inttypes.h>
 
+#include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "cmd/orloputl/reading.h"
 #include "server/backup/fetch.h"
@@ -147,10 +148,13 @@ static err_t write_restored(void *ctx, const struct backup_restore *restored)
 {
     struct dump *d = ctx;
     struct kv_view *later;
-    err_t err = d->way.writer == 0 ? ERR_NOT_FOUND : backup_restore_later(restored, &d->way, d->later->goal, &later);
+    err_t err = d->way.writer == 0
+                    ? ERR_NOT_FOUND
+                    : backup_restore_later(restored, &d->way, d->later->goal, &later, &d->later->unix_ms);
 
     if (err != OK)
         return err == ERR_STOPPED ? err : write_state(&d->r, restored->view, d->moment);
+    d->later->revision = kv_view_revision(later);
     err = write_both(&d->r, restored->view, later);
     kv_view_unref(later);
     d->later = NULL;
@@ -202,19 +206,26 @@ static err_t find_way(struct dump *d, const struct backup_job *first)
 /* --- the command --- */
 
 /* A revision gets no time: that of its mark can be later than the time that `backup log` shows for the next one. */
+static const char *point_text(struct utl *u, const struct backup_job *j)
+{
+    char when[32];
+
+    backup_time_text(j->unix_ms, when);
+    return text_printf(&u->task.arena, "revision %" PRId64 "%s%s", j->revision, j->goal.revision == 0 ? ", as of " : "",
+                       j->goal.revision == 0 ? when : "");
+}
+
 static err_t dump_point(struct utl *u, struct backup_job *j, void *ctx)
 {
     struct dump *d = ctx;
+    const struct backup_job *later = d->later;
     const err_t err = reading_restore(&d->r, j, write_restored, d);
-    char when[32];
 
     task_progress_end(&u->task);
-    backup_time_text(j->unix_ms, when);
-    if (err == OK && d->later == NULL && d->way.writer != 0)
-        fputs("Read both moments from the backup.\n", stderr);
+    if (err == OK && later != d->later)
+        fprintf(stderr, "Read both moments from the backup: %s, and %s.\n", point_text(u, j), point_text(u, later));
     else if (err == OK)
-        fprintf(stderr, "Read %" PRIu64 " keys from the backup: revision %" PRId64 "%s%s.\n", d->r.count, j->revision,
-                j->goal.revision == 0 ? ", as of " : "", j->goal.revision == 0 ? when : "");
+        fprintf(stderr, "Read %" PRIu64 " keys from the backup: %s.\n", d->r.count, point_text(u, j));
     return err;
 }
 

@@ -438,7 +438,7 @@ err_t backup_restore(struct backup_restore *r)
 }
 
 err_t backup_restore_later(const struct backup_restore *r, const struct backup_route *route, struct backup_goal goal,
-                           struct kv_view **out)
+                           struct kv_view **out, uint64_t *unix_ms)
 {
     const uint64_t applied = kv_view_applied_index(r->view);
     struct backup_restore next = *r;
@@ -455,9 +455,11 @@ err_t backup_restore_later(const struct backup_restore *r, const struct backup_r
     next.cluster = NULL;
     err = check_links(&next) ?: replay(&next);
     cluster_info_unref(next.cluster);
-    if (err == OK)
-        *out = kv_store_view(r->store);
-    return err;
+    if (err != OK)
+        return err;
+    *out = kv_store_view(r->store);
+    *unix_ms = next.unix_ms;
+    return OK;
 }
 
 void backup_restore_close(struct backup_restore *r)

@@ -49,7 +49,7 @@ MUST_CHECK err_t backup_restore(struct backup_restore *r);
 /* Replays on to a later goal, along a route from the same base backup. r->view stays as it is, and the caller releases
  * `*out`. ERR_NOT_FOUND also if the goal is not later. ERR_BUSY: r->view would keep too much compacted history. */
 err_t backup_restore_later(const struct backup_restore *r, const struct backup_route *route, struct backup_goal goal,
-                           struct kv_view **out);
+                           struct kv_view **out, uint64_t *unix_ms);
 void backup_restore_close(struct backup_restore *r); /* the files stay */
 /* Removes all that a restore may have left in a place, and the place; not there: OK. */
 MUST_CHECK err_t backup_restore_remove(const struct kv_place *place);

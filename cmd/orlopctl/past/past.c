@@ -25,22 +25,30 @@ static struct ctl_time look_up(struct ctl *c, const char *text)
 }
 
 /* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
-static int64_t revision_at(struct ctl *c, const char *text)
+static void tell_choice(struct ctl_time then)
 {
-    const struct ctl_time then = look_up(c, text);
     const uint64_t now_ms = clock_unix_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
     char when[MOMENT_TEXT_BYTES];
 
-    if (then.revision == 0)
-        return 0;
+    if (then.revision == 0) /* the read of the backup will say it */
+        return;
+    moment_text(then.unix_ms, when);
+    fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
+            when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
+}
+
+static int64_t revision_at(struct ctl *c, const char *text)
+{
+    const struct ctl_time then = look_up(c, text);
+    char when[MOMENT_TEXT_BYTES];
+
     moment_text(then.unix_ms, when);
     if (then.before_cluster)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the cluster did not exist at %s, so every key would be deleted; give a later "
                  "time, or restore from a backup",
                  when);
-    fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
-            when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
+    tell_choice(then);
     return then.revision;
 }
 
@@ -80,6 +88,7 @@ void past_choose(struct past *p)
     int64_t newest;
 
     p->is_snapshot = line_given(l, "snapshot");
+    p->snapshot = line_text(l, "snapshot");
     if (p->is_snapshot)
         return;
     if ((*rev == '\0') == (*time == '\0'))
@@ -111,6 +120,7 @@ void past_name(struct past *p, const char *moment)
     if (is_time && !wants_backup(p)) {
         const struct ctl_time then = look_up(p->c, moment);
 
+        tell_choice(then);
         p->revision = then.revision;
         p->history_error = then.error;
     }
@@ -118,17 +128,28 @@ void past_name(struct past *p, const char *moment)
         p->time = is_time ? point_time(p->c, moment) : "now";
 }
 
+void past_name_snapshot(struct past *p, const char *path)
+{
+    p->is_snapshot = p->only_reads = true;
+    p->snapshot = path;
+}
+
 void past_name_by_flags(struct past *p)
 {
-    p->is_snapshot = snapshot_is_given(&p->c->line, (const char *const[]){"rev", NULL});
+    const struct line *l = &p->c->line;
+    const bool is_snapshot = snapshot_is_given(l, (const char *const[]){"rev", NULL});
+
     backup_flags_check(p->c);
-    past_name(p, line_text(&p->c->line, "rev"));
+    if (is_snapshot)
+        past_name_snapshot(p, line_text(l, "snapshot"));
+    else
+        past_name(p, line_text(l, "rev"));
 }
 
 const char *past_text(const struct past *p)
 {
     if (p->is_snapshot)
-        return ctl_text(p->c, "revision %" PRId64 " of %s", p->revision, line_text(&p->c->line, "snapshot"));
+        return ctl_text(p->c, "revision %" PRId64 " of %s", p->revision, p->snapshot);
     return p->revision != 0 ? ctl_text(p->c, "revision %" PRId64, p->revision) : "that point of the backup";
 }
 
@@ -293,7 +314,7 @@ static Orloputl__Keys keys_of(const struct past *p)
 /* A restore takes all of it, because its checks also read keys outside the range. */
 static void read_snapshot(struct past *p)
 {
-    const char *path = line_text(&p->c->line, "snapshot");
+    const char *path = p->snapshot;
     Orloputl__Keys keys = p->only_reads ? keys_of(p) : (Orloputl__Keys){};
     struct data_source source;
     const char *why = data_source_find(&p->c->arena, path, &source), *name;
@@ -328,8 +349,10 @@ static void read_backup(struct past *p, struct past *later)
               &p->results);
     if (p->only_reads)
         p->revision = results_rewind(&p->results)->revision;
-    if (later != NULL)
-        results_open_later(&later->results, &p->results);
+    if (later == NULL)
+        return;
+    results_open_later(&later->results, &p->results);
+    later->revision = results_rewind(&later->results)->revision;
 }
 
 static bool needs_backup(struct past *p)

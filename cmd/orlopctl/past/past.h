@@ -3,7 +3,7 @@
  *
  *   restore             past_choose()
  *   get, ls, du, dump   past_name_by_flags()     then past_read(), past_open() and past_close()
- *   diff                past_name()
+ *   diff                past_name() or past_name_snapshot()
  *
  * The backup is read if a flag selects it, or if this host or the saved cluster has one, and the cluster no longer
  * has the moment. Every function ends the program on an error. */
@@ -24,7 +24,8 @@ struct past {
     const char *contains; /* a backup may leave out the keys that lack this text; NULL: none */
     bool only_reads;      /* the command restores nothing */
     bool is_snapshot;
-    int64_t revision; /* 0: `time` says which state of the backup, or else it is the cluster's newest */
+    const char *snapshot; /* with that: its path */
+    int64_t revision;     /* 0: `time` says which state of the backup, or else it is the cluster's newest */
     const char *time;
     const char *history_error; /* why the cluster cannot serve that state; NULL: it can, or it was not asked */
     struct point source;       /* the backup to read; without a place, it is not chosen yet */
@@ -38,8 +39,10 @@ struct past {
 bool past_is_named(const struct ctl *c); /* by --rev, --time or --snapshot */
 /* Sets the revision or the time from --rev or --time. A snapshot needs neither. */
 void past_choose(struct past *p);
-/* The same for a command that only reads, from a revision or a time; "": the newest state. */
+/* The same for a command that only reads, from a revision or a time; "": the newest state. Like past_choose() and
+ * past_read(), it says on stderr which revision and date it has chosen for a time. */
 void past_name(struct past *p, const char *moment);
+void past_name_snapshot(struct past *p, const char *path);
 void past_name_by_flags(struct past *p);        /* by --rev or --snapshot */
 struct point past_find_on_host(struct past *p); /* after that: see cmd/orlopctl/past/point.h */
 /* Fetches the range, if it comes from a backup or a snapshot. That can take minutes. */
