@@ -135,7 +135,7 @@ static const struct flag ls_flags[] = {
 static const struct flag diff_flags[] = {
     TEXT("namespace", NULL, "compare this Kubernetes namespace, in place of PREFIX"),
     ETCD_PREFIX,
-    TEXT("snapshot", NULL, "take the first state from this snapshot or directory"),
+    TEXT("snapshot", NULL, "read a state from this snapshot or directory; once or twice"),
     BACKUP_FLAGS(HIDDEN),
     END,
 };
@@ -420,6 +420,7 @@ static const struct command commands[] = {
          "  diff 10m now app/          times also work: 14:30, 2026-01-31T14:30\n"
          "  diff 2h now --namespace shop\n"
          "  diff --snapshot snapshot.db [now] [app/]\n"
+         "  diff --snapshot monday.db --snapshot tuesday.db [app/]\n"
          "  + added key\n  - deleted key\n  ~ changed value\n"
          "A key that was written again with the same value counts as changed. Memory use is constant.\n" ABOUT_BACKUP
          "`now` is always the running cluster.\n"),
@@ -713,7 +714,10 @@ struct program program = {
               "\"object\" has the kind and metadata of a Kubernetes protobuf value. For diff, du, top and get\n"
               "\\-\\-history, json is jsonl with base64 keys and values.\n"
               ".PP\n"
-              "In pipes and files, output is complete and identical to etcdctl's. On a terminal, get\n"
+              "diff, get \\-\\-history and the plan of a restore list the changed fields and mask Secrets,\n"
+              "also in a pipe. With jsonl, they have the stored values, and diff adds \"fields\".\n"
+              ".PP\n"
+              "In pipes and files, other output is complete and identical to etcdctl's. On a terminal, get\n"
               "shortens each of several values to one line with its size, and shows Kubernetes objects by\n"
               "kind, namespace and name, or a single one with its metadata. Binary data is quoted, diff\n"
               "omits the common beginning of long values, a table that is too wide has one line per cell,\n"

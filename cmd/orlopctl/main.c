@@ -13,7 +13,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* With --snapshot, only `restore` and `diff` connect. The others must work where the host's certificates cannot be read. */
+/* With --snapshot, only `restore` and a `diff` of one source connect. The others must work where the host's certificates
+ * cannot be read. */
 static bool needs_cluster(struct ctl *c)
 {
     const struct line *l = &c->line;
@@ -22,6 +23,8 @@ static bool needs_cluster(struct ctl *c)
     if (run == ctl_dashboard)
         return line_typed(l, "cluster-name") || !local_is_member(c);
     if (line_given(l, "snapshot") && (run == ctl_get || run == ctl_ls || run == ctl_dump || run == ctl_du))
+        return false;
+    if (run == ctl_diff && line_given(l, "snapshot") && line_texts(l, "snapshot")[1] != NULL)
         return false;
     return !command_is_of(l->command, "cluster") && !command_is_for_host(l->command);
 }

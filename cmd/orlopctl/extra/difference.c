@@ -74,9 +74,9 @@ static void append_line(struct buf *out, struct bytes b)
 }
 
 /* Returns whether it has appended a title in place of the value. */
-static bool append_value(const struct ctl *c, struct buf *out, const struct orlop_kv *kv)
+static bool append_value(struct buf *out, const struct orlop_kv *kv)
 {
-    if (c->at_terminal && object_view_title(out, ctl_from(kv->key), ctl_from(kv->value)))
+    if (object_view_title(out, ctl_from(kv->key), ctl_from(kv->value)))
         return true;
     append_line(out, ctl_from(kv->value));
     return false;
@@ -119,22 +119,20 @@ void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used)
 {
     struct buf line = {0};
 
-    append_value(c, &line, kv);
+    append_value(&line, kv);
     print_fitting(buf_bytes(&line), room_behind(c, used, kv->key), kv->value.len);
     buf_deinit(&line);
 }
 
 /* Fits both values into `room`. Their common prefix is cut if it would hide the difference. */
-static void print_both(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, size_t room)
+static void print_both(const struct orlop_kv *before, const struct orlop_kv *after, size_t room)
 {
     struct buf a = {0}, b = {0};
     size_t same = 0, each = room == SIZE_MAX ? room : room / 2 - (room > 8 ? 4 : 0);
-    const bool is_title_a = append_value(c, &a, before), is_title_b = append_value(c, &b, after);
+    const bool is_title_a = append_value(&a, before), is_title_b = append_value(&b, after);
 
-    if (c->at_terminal) {
-        field_changes_reveal(&a);
-        field_changes_reveal(&b);
-    }
+    field_changes_reveal(&a);
+    field_changes_reveal(&b);
     if (is_title_a && is_title_b && each < TITLE_COLUMNS)
         each = TITLE_COLUMNS;
     while (room != SIZE_MAX && same < a.len && same < b.len && a.data[same] == b.data[same])
@@ -169,42 +167,36 @@ static void append_side(const struct ctl *c, struct buf *out, const char *name, 
     json_end_object(out);
 }
 
-bool difference_shows_fields(const struct ctl *c)
-{
-    return c->format == CTL_SIMPLE && c->at_terminal;
-}
-
 static struct object_change change_of(const struct orlop_kv *before, const struct orlop_kv *after)
 {
     return (struct object_change){ctl_from(after->key), ctl_from(before->value), ctl_from(after->value),
                                   .is_undone = before->mod_revision > after->mod_revision};
 }
 
-static bool print_fields(const struct ctl *c, struct object_change change)
+static bool print_fields(struct object_change change)
 {
     struct buf out = {0};
 
-    if (!difference_shows_fields(c) || !object_view_change(&out, change))
+    if (!object_view_change(&out, change))
         return false;
     fwrite(out.data, 1, out.len, stdout);
     buf_deinit(&out);
     return true;
 }
 
-bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
+bool difference_print_fields(const struct orlop_kv *before, const struct orlop_kv *after)
 {
-    return print_fields(c, change_of(before, after));
+    return print_fields(change_of(before, after));
 }
 
 /* One line would show only the first change of a long text. */
-static bool print_fields_or_text(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after,
-                                 bool is_plan)
+static struct object_change change_with_text(const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
 {
     struct object_change change = change_of(before, after);
 
     change.is_plan = is_plan;
     change.compares_text = before->value.len > FIELD_VALUE_BYTES_MAX && after->value.len > FIELD_VALUE_BYTES_MAX;
-    return print_fields(c, change);
+    return change;
 }
 
 static void print_change(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
@@ -219,17 +211,19 @@ static void print_change(const struct ctl *c, const struct orlop_kv *before, con
         jsonl_text(&out, "type", names[mark]);
         append_side(c, &out, "before", before);
         append_side(c, &out, "after", after);
+        if (mark == CHANGED && c->format == CTL_JSONL)
+            object_view_change_json(&out, change_with_text(before, after, is_plan));
         jsonl_print(&out);
         return;
     }
     print_coloured(c, mark, signs[mark]);
     key = mark == REMOVED ? before->key : after->key;
     print_short(key);
-    if (mark == CHANGED && print_fields_or_text(c, before, after, is_plan))
+    if (mark == CHANGED && print_fields(change_with_text(before, after, is_plan)))
         return;
     putchar('\t');
     if (mark == CHANGED)
-        print_both(c, before, after, room_behind(c, 2, key));
+        print_both(before, after, room_behind(c, 2, key));
     else
         print_value(c, mark == REMOVED ? before : after, 2);
     puts("");

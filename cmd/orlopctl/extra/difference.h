@@ -19,17 +19,16 @@ void difference_open(struct difference *d, struct pieces before, struct pieces a
 bool difference_next(struct difference *d, const struct orlop_kv **before, const struct orlop_kv **after);
 void difference_close(struct difference *d);
 
-/* --- printing */
+/* --- printing. A terminal changes only the colours and the width. */
 enum mark { ADDED, REMOVED, CHANGED };
 void print_coloured(const struct ctl *c, enum mark mark, const char *text);
 void print_short(struct orlop_bytes b); /* unchanged if it is one line of text, otherwise quoted */
-/* The same for a value, but on a terminal a Kubernetes object is only named, and the line is cut to the width that is left after
+/* The same for a value, but a Kubernetes object is only named. On a terminal, the line is cut to the width that is left after
  * `used` columns, the key and a tab. */
 void print_value(const struct ctl *c, const struct orlop_kv *kv, size_t used);
-bool difference_shows_fields(const struct ctl *c); /* only on a terminal */
 /* Ends the line that names a key, and lists the fields in which the values differ. False: nothing was printed, because
- * fields are not shown, or a value has none. */
-bool difference_print_fields(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
+ * a value has none. */
+bool difference_print_fields(const struct orlop_kv *before, const struct orlop_kv *after);
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
 /* The same for a change that is still to be made. It names no field manager. */
 void difference_print_planned(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);

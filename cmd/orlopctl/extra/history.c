@@ -29,7 +29,7 @@ static void print_change(const struct ctl *c, const struct orlop_kv *previous, c
         print_coloured(c, deleted ? REMOVED : ADDED, deleted ? "DELETE" : "PUT");
         putchar('\t');
         print_short(kv->key);
-        if (!deleted && previous != NULL && difference_print_fields(c, previous, kv))
+        if (!deleted && previous != NULL && difference_print_fields(previous, kv))
             return;
         if (!deleted) {
             putchar('\t');
@@ -87,8 +87,8 @@ static void print_state(struct ctl *c, struct orlop_bytes key, int64_t revision)
 /* Prints the changes from revision `from` to `to`. Returns OK, or what was compacted meanwhile. */
 static int64_t print_changes(struct ctl *c, struct orlop_bytes key, int64_t from, int64_t to)
 {
-    struct orlop_request *r = orlop_with(ctl_with_range(orlop_watch(ctl_client(c), key), &c->line), ORLOP_PREV_KV,
-                                         difference_shows_fields(c));
+    struct orlop_request *r =
+        orlop_with(ctl_with_range(orlop_watch(ctl_client(c), key), &c->line), ORLOP_PREV_KV, c->format == CTL_SIMPLE);
     struct orlop_stream *s =
         orlop_open(orlop_with(orlop_with(r, ORLOP_REVISION, from), ORLOP_PROGRESS, ASK_MS), NULL, NULL);
     int64_t compacted = 0;

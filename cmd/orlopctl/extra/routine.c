@@ -4,82 +4,137 @@
 #include <stdio.h>
 
 #include "base/encoding/text.h"
-#include "cmd/orlopctl/extra/difference.h"
-#include "cmd/orlopctl/objects/compare.h"
+#include "cmd/orlopctl/objects/managers.h"
 
-static const char *const resources[] = {"leases", "masterleases", "peerserverleases", "events"};
+#define COMPACTION_KEY "compact_rev_key" /* the API server writes it every five minutes, outside its prefix */
 
-/* The second word of "/registry/leases/...". For a custom resource that is its group. Borrows. */
-static struct bytes resource_of(struct bytes key)
-{
-    const uint8_t *const end = key.data + key.len;
-    const uint8_t *before = key.len < 2 ? NULL : memchr(key.data + 1, '/', key.len - 1);
-    const uint8_t *after = before == NULL ? NULL : memchr(before + 1, '/', (size_t)(end - before - 1));
-
-    return after == NULL ? bytes_of(key.data, 0) : bytes_of(before + 1, (size_t)(after - before - 1));
-}
-
-/* By the key, because the value may be encrypted. */
-static bool is_lease_or_event(struct bytes resource)
-{
-    for (size_t i = 0; i < ARRAY_LEN(resources); i++)
-        if (bytes_eq(resource, bytes_str(resources[i])))
-            return true;
-    return false;
-}
+static const struct resource {
+    const char *name, *api_version, *kind;
+    bool is_namespaced;
+} resources[] = {
+    {"leases", "coordination.k8s.io/v1", "Lease", true},
+    {"events", "v1", "Event", true},
+    {"masterleases", "v1", "Endpoints", false},
+    {"peerserverleases", "v1", "Endpoints", false},
+};
 
 char **routine_prefixes(struct arena *arena, const char *cluster_prefix, size_t *count)
 {
-    char **prefixes = arena_alloc(arena, sizeof resources);
+    char **prefixes = arena_alloc(arena, ARRAY_LEN(resources) * sizeof *prefixes);
 
     for (*count = 0; *count < ARRAY_LEN(resources); ++*count)
-        prefixes[*count] = text_printf(arena, "%s%s/", cluster_prefix, resources[*count]);
+        prefixes[*count] = text_printf(arena, "%s%s/", cluster_prefix, resources[*count].name);
     return prefixes;
 }
 
-static void put_status_back(struct tree *object, struct tree *status)
+/* --- keys, which are read from the end, because a cluster's prefix has any number of words ------ */
+
+/* Removes the last word with the slash before it, and returns that word. */
+static struct bytes take_last_word(struct bytes *key)
 {
-    if (status == NULL)
-        return;
-    status->next = NULL;
-    tree_add(object, status->name, status);
+    const uint8_t *slash = key->len == 0 ? NULL : memrchr(key->data, '/', key->len);
+    const struct bytes word = slash == NULL ? *key : bytes_of(slash + 1, (size_t)(key->data + key->len - slash - 1));
+
+    key->len = slash == NULL ? 0 : (size_t)(slash - key->data);
+    return word;
 }
 
-static bool differ_only_in_status(struct tree *a, struct tree *b)
+/* Leaves what is before the last word of the resource, and returns that word. */
+static struct bytes take_resource(struct bytes *key, bool is_namespaced)
 {
-    struct tree *of_a = tree_take(a, "status"), *of_b = tree_take(b, "status");
-    const bool result = compare_trees(of_a, of_b, NULL, NULL) > 0 && compare_trees(a, b, NULL, NULL) == 0;
+    take_last_word(key);
+    if (is_namespaced)
+        take_last_word(key);
+    return take_last_word(key);
+}
 
-    put_status_back(a, of_a);
-    put_status_back(b, of_b);
-    return result;
+static bool has_namespace(const struct readable *r)
+{
+    return tree_text(tree_get(r->tree, "metadata"), "namespace").len > 0;
+}
+
+/* NULL: the key does not end like that of a Lease or an Event. `prefix` gets the cluster's, without its last slash. */
+static const struct resource *resource_of(struct bytes key, struct bytes *prefix)
+{
+    for (const struct resource *r = resources; r < resources + ARRAY_LEN(resources); r++) {
+        *prefix = key;
+        if (bytes_eq(take_resource(prefix, r->is_namespaced), bytes_str(r->name)) && prefix->len > 0)
+            return r;
+    }
+    return NULL;
+}
+
+/* After a prefix of several words, the word may also be the name of a namespace or of a custom resource. The value then
+ * decides. If that is encrypted, the word before must not be a group. */
+static bool is_of_resource(const struct resource *resource, struct bytes prefix, const struct readable *r)
+{
+    const struct bytes word_before = take_last_word(&prefix);
+
+    if (r->kind == READABLE_OTHER || r->kind == READABLE_JSON)
+        return false;
+    if (prefix.len == 0 && resource->is_namespaced)
+        return true;
+    if (r->kind != READABLE_OBJECT)
+        return prefix.len == 0 || (resource->is_namespaced && memchr(word_before.data, '.', word_before.len) == NULL);
+    return bytes_eq(tree_text(r->tree, "apiVersion"), bytes_str(resource->api_version)) &&
+           bytes_eq(tree_text(r->tree, "kind"), bytes_str(resource->kind)) &&
+           has_namespace(r) == resource->is_namespaced;
+}
+
+/* Without its last slash. A resource has two words if the first is the object's group, or "services". */
+static struct bytes prefix_of_object(struct bytes key, const struct readable *r)
+{
+    struct bytes group = tree_text(r->tree, "apiVersion"), shorter, word;
+
+    take_last_word(&group);
+    take_resource(&key, has_namespace(r));
+    shorter = key;
+    word = take_last_word(&shorter);
+    return bytes_eq(word, group) || bytes_eq(word, BYTES_LIT("services")) ? shorter : key;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+/* If so, `prefix` gets the cluster's, without its last slash. */
+static bool is_routine(struct bytes key, const struct readable *before, const struct readable *after,
+                       struct bytes *prefix)
+{
+    const struct resource *resource = resource_of(key, prefix);
+    const bool are_objects =
+        before != NULL && after != NULL && before->kind == READABLE_OBJECT && after->kind == READABLE_OBJECT;
+
+    if (are_objects && managers_include_person(before, after))
+        return false;
+    if (resource != NULL && is_of_resource(resource, *prefix, after ?: before))
+        return true;
+    *prefix = are_objects ? prefix_of_object(key, after) : (struct bytes){0};
+    return are_objects ? managers_only_status_differs(before, after) : bytes_eq(key, BYTES_LIT(COMPACTION_KEY));
 }
 
 bool routine_includes(struct bytes key, const struct readable *before, const struct readable *after)
 {
-    const enum readable_kind kind = (after ?: before)->kind;
-
-    if (is_lease_or_event(resource_of(key)))
-        return kind != READABLE_OTHER && kind != READABLE_JSON;
-    return before != NULL && after != NULL && before->kind == READABLE_OBJECT && kind == READABLE_OBJECT &&
-           differ_only_in_status(before->tree, after->tree);
+    return is_routine(key, before, after, &(struct bytes){0});
 }
 
 bool routine_hides(const struct ctl *c, struct bytes prefix, const struct orlop_kv *before,
                    const struct orlop_kv *after)
 {
-    const struct bytes key = ctl_from((after ?: before)->key), resource = resource_of(key);
+    const struct bytes key = ctl_from((after ?: before)->key);
     struct arena arenas[2] = {0};
+    struct bytes cluster;
     struct readable a, b;
     bool hides;
 
-    if (!difference_shows_fields(c) || prefix.len >= (size_t)(resource.data - key.data) + resource.len)
+    /* Most keys that come or go need not be decoded. */
+    if (c->format != CTL_SIMPLE || ((before == NULL || after == NULL) && resource_of(key, &cluster) == NULL &&
+                                    !bytes_eq(key, BYTES_LIT(COMPACTION_KEY))))
         return false;
     if (before != NULL)
         a = readable_shown(&arenas[0], key, ctl_from(before->value));
     if (after != NULL)
         b = readable_shown(&arenas[1], key, ctl_from(after->value));
-    hides = routine_includes(key, before == NULL ? NULL : &a, after == NULL ? NULL : &b);
+    hides = is_routine(key, before == NULL ? NULL : &a, after == NULL ? NULL : &b, &cluster) &&
+            prefix.len <= cluster.len + 1;
     arena_deinit(&arenas[0]);
     arena_deinit(&arenas[1]);
     return hides;

@@ -1,6 +1,7 @@
-/* routine -- the changes that Kubernetes makes all the time: Leases, Events, and changes of an object's status alone.
+/* routine -- the changes that Kubernetes makes by itself all the time: Leases, Events, its note of the last compaction, and
+ * changes of an object's status alone. A write by a person is never routine (objects/managers.h).
  *
- * On a terminal, `diff` counts these instead of listing them, so that the changes that people made can be seen. */
+ * The text of `diff` counts these instead of listing them, so that the changes that people made can be seen. */
 #ifndef ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H
 #define ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H
 
@@ -11,7 +12,7 @@
 bool routine_includes(struct bytes key, const struct readable *before, const struct readable *after);
 /* The prefixes of a cluster's Leases and Events. */
 char **routine_prefixes(struct arena *arena, const char *cluster_prefix, size_t *count);
-/* Whether to count this change instead of printing it. Never if the diff's `prefix` names the object's resource. A side
+/* Whether to count this change instead of printing it. Never if the diff's `prefix` is longer than the cluster's. A side
  * is NULL if the key did not exist. */
 bool routine_hides(const struct ctl *c, struct bytes prefix, const struct orlop_kv *before,
                    const struct orlop_kv *after);

@@ -1,6 +1,8 @@
 /* diff -- the changes between two states (past.h) of a prefix or of a Kubernetes namespace. */
 #include <inttypes.h>
+#include <unistd.h>
 
+#include "base/encoding/printable.h"
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/extra/difference.h"
 #include "cmd/orlopctl/extra/routine.h"
@@ -8,31 +10,33 @@
 #include "cmd/orlopctl/past/point.h"
 #include "cmd/orlopctl/restore/undo/subject.h"
 
+#define TWO_SNAPSHOTS "To compare two snapshots, write `orlopctl diff --snapshot FIRST --snapshot SECOND`"
+
 struct side {
     struct past past;
     bool is_now;                   /* the running cluster, whatever the flags say about a backup */
     const struct subject *subject; /* of --namespace; or NULL */
-    struct pieces all;             /* with that: the cluster's keys; without values if the state is live */
+    struct pieces all;             /* of the prefix; with a subject, without values if the state is live */
     struct pieces part;            /* of a live state: the namespace's objects of one resource */
     struct key_range part_range;
     bool is_in_part;
-    bool has_subject; /* any key of it was seen */
+    bool has_keys; /* any of the prefix or the subject was seen */
 };
 
-/* --- one namespace ---------------------------------------------------------------------------- */
+/* --- one state -------------------------------------------------------------------------------- */
 
 static const struct orlop_kv *next_covered(void *ctx)
 {
     struct side *s = ctx;
     const struct orlop_kv *kv;
 
-    while ((kv = pieces_next(&s->all)) != NULL) {
+    while ((kv = pieces_next(&s->all)) != NULL && s->subject != NULL) {
         const struct object_name name = object_name_of(s->subject->prefix, ctl_from(kv->key));
 
         if (subject_covers(s->subject, ctl_from(kv->key), &name))
             break;
     }
-    s->has_subject |= kv != NULL;
+    s->has_keys |= kv != NULL;
     return kv;
 }
 
@@ -81,13 +85,9 @@ static void close_all(void *ctx)
 
 static struct pieces open_side(struct side *s)
 {
-    const bool is_live = past_is_live(&s->past);
-
-    s->past.omits_values = is_live && s->subject != NULL;
+    s->past.omits_values = past_is_live(&s->past) && s->subject != NULL;
     past_open(&s->past, &s->all);
-    if (s->subject == NULL)
-        return s->all;
-    return (struct pieces){.next = is_live ? next_live : next_covered, .close = close_all, .ctx = s};
+    return (struct pieces){.next = s->past.omits_values ? next_live : next_covered, .close = close_all, .ctx = s};
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
@@ -107,6 +107,8 @@ static void name_side(struct side *s, const char *text)
 
     if (is_number && revision <= 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is neither a revision nor a time such as 10m or 14:30", text);
+    if (!is_moment(text) && access(text, F_OK) == 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is a file, and neither a revision nor a time. " TWO_SNAPSHOTS, text);
     if (is_number)
         text = ctl_text(c, "%" PRId64, revision); /* a leading zero does not mean octal here */
     else
@@ -115,15 +117,27 @@ static void name_side(struct side *s, const char *text)
         past_name(&s->past, text);
 }
 
-/* Returns how many arguments are moments. With --snapshot, one that cannot be a moment is the prefix. */
-static size_t count_moments(const struct line *l)
+static size_t count_snapshots(const struct line *l)
 {
-    const size_t count =
-        line_given(l, "snapshot") ? l->arg_count > 1 || (l->arg_count == 1 && is_moment(l->args[0])) : 2;
+    const char *const *paths = line_texts(l, "snapshot");
+    size_t count = 0;
 
-    if (l->arg_count < count || l->arg_count > count + 1)
+    for (; paths[count] != NULL; count++)
+        if (*paths[count] == '\0')
+            ctl_fail(CTL_BAD_ARGUMENTS, "--snapshot is empty");
+    return count;
+}
+
+/* Returns how many arguments are moments. With one --snapshot, an argument that cannot be a moment is the prefix. */
+static size_t count_moments(const struct line *l, size_t snapshots)
+{
+    const size_t count = snapshots == 0   ? 2
+                         : snapshots == 1 ? l->arg_count > 1 || (l->arg_count == 1 && is_moment(l->args[0]))
+                                          : 0;
+
+    if (snapshots > 2 || l->arg_count < count || l->arg_count > count + 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "diff takes two revisions or times, and an optional prefix. --snapshot takes the "
-                                    "place of the first");
+                                    "place of the first, and a second --snapshot that of the second");
     if (l->arg_count > count && line_given(l, "namespace"))
         ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of PREFIX and --namespace");
     if (line_given(l, "etcd-prefix") && !line_given(l, "namespace"))
@@ -132,15 +146,16 @@ static size_t count_moments(const struct line *l)
 }
 
 /* Reading a backup can take minutes. So times are fixed before it, and "now" is taken after it. */
-static void read_sides(struct side sides[2], size_t moments)
+static void read_sides(struct side sides[2], size_t snapshots, size_t moments)
 {
     struct ctl *c = sides[0].past.c;
 
-    if (line_given(&c->line, "snapshot"))
-        sides[0].past.is_snapshot = sides[0].past.only_reads = true;
-    else
-        name_side(&sides[0], c->line.args[0]);
-    name_side(&sides[1], moments > 0 ? c->line.args[moments - 1] : "now");
+    for (size_t i = 0; i < 2; i++) {
+        if (i < snapshots)
+            past_name_snapshot(&sides[i].past, line_texts(&c->line, "snapshot")[i]);
+        else
+            name_side(&sides[i], moments > 0 ? c->line.args[i - snapshots] : "now");
+    }
     if (!sides[0].is_now && !sides[1].is_now)
         past_read_both(&sides[0].past, &sides[1].past);
     else if (!sides[0].is_now || !sides[1].is_now)
@@ -150,36 +165,85 @@ static void read_sides(struct side sides[2], size_t moments)
             sides[i].past.revision = ctl_revision_now(c);
 }
 
-void ctl_diff(struct ctl *c)
+static void select_keys(struct side sides[2], struct subject *subject)
 {
-    const struct line *l = &c->line;
-    const size_t moments = count_moments(l);
-    struct subject subject = {.prefix = bytes_str(l->arg_count > moments ? l->args[moments] : "")};
-    struct side sides[2] = {{.past.c = c}};
+    struct ctl *c = sides[0].past.c;
+    const bool has_namespace = line_given(&c->line, "namespace");
+
+    if (has_namespace)
+        *subject = subject_of_flags(c);
+    for (struct side *s = sides; s < sides + 2; s++) {
+        s->past.range = key_range_of_prefix(c, subject->prefix);
+        s->subject = has_namespace ? subject : NULL;
+        s->past.contains = has_namespace ? ctl_text(c, "/%s", line_text(&c->line, "namespace")) : NULL;
+    }
+}
+
+/* Two snapshots are compared without a server. So the cluster's prefix is known only once they have been read. */
+static void read_to_find_prefix(struct side sides[2], struct subject *subject)
+{
+    struct ctl *c = sides[0].past.c;
+    struct pieces keys;
+
+    sides[0].past.range = sides[1].past.range = key_range_of_prefix(c, BYTES_LIT("/"));
+    read_sides(sides, 2, 0);
+    past_open(&sides[1].past, &keys);
+    line_set(&c->line, "etcd-prefix", subject_find_prefix(c, keys));
+    select_keys(sides, subject);
+}
+
+/* Two times of day can be in the reverse order, and an undo needs the revision. */
+static void tell_states(const struct side sides[2], size_t moments)
+{
+    const struct line *l = &sides[0].past.c->line;
+    int64_t revision;
+
+    if (moments < 2 || !line_read_int(l->args[0], 10, &revision) || !line_read_int(l->args[1], 10, &revision))
+        printable_fprintf(stderr, "Comparing %s with %s.\n", past_text(&sides[0].past), past_text(&sides[1].past));
+}
+
+static void print_changes(struct side sides[2], struct bytes prefix)
+{
+    struct ctl *c = sides[0].past.c;
     const struct orlop_kv *before, *after;
     struct difference d;
     uint64_t hidden = 0;
 
-    backup_flags_check(c);
-    if (line_given(l, "namespace")) {
-        subject = subject_of_flags(c);
-        sides[0].subject = &subject;
-        sides[0].past.contains = ctl_text(c, "/%s", line_text(l, "namespace"));
-    }
-    sides[0].past.range = key_range_of_prefix(c, subject.prefix);
-    sides[1] = sides[0];
-    read_sides(sides, moments);
     difference_open(&d, open_side(&sides[0]), open_side(&sides[1]));
     while (difference_next(&d, &before, &after)) {
-        if (routine_hides(c, subject.prefix, before, after))
+        if (routine_hides(c, prefix, before, after))
             hidden++;
         else
             difference_print(c, before, after);
     }
     routine_print_count(hidden);
     difference_close(&d);
+}
+
+void ctl_diff(struct ctl *c)
+{
+    const struct line *l = &c->line;
+    const size_t snapshots = count_snapshots(l), moments = count_moments(l, snapshots);
+    const char *prefix = l->arg_count > moments ? l->args[moments] : "";
+    struct subject subject = {.prefix = bytes_str(prefix)};
+    struct side sides[2] = {{.past.c = c}, {.past.c = c}};
+
+    backup_flags_check(c);
+    if (snapshots == 2 && line_given(l, "namespace") && !line_given(l, "etcd-prefix")) {
+        read_to_find_prefix(sides, &subject);
+    } else {
+        select_keys(sides, &subject);
+        read_sides(sides, snapshots, moments);
+    }
+    tell_states(sides, moments);
+    print_changes(sides, subject.prefix);
     past_close(&sides[0].past);
     past_close(&sides[1].past);
-    if (line_given(l, "namespace") && !sides[0].has_subject && !sides[1].has_subject)
+    if (sides[0].has_keys || sides[1].has_keys)
+        return;
+    if (line_given(l, "namespace"))
         ctl_fail(CTL_ERROR, "neither state has the %s; check its name with `kubectl get namespaces`", subject.text);
+    if (*prefix != '\0')
+        ctl_fail(CTL_ERROR, "neither state has a key that begins with \"%s\"; check the prefix with `orlopctl ls`%s",
+                 prefix, snapshots == 1 ? ". " TWO_SNAPSHOTS : "");
 }

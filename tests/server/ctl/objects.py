@@ -3,11 +3,12 @@
 tests/apps/kubernetes compares the decoder with Kubernetes' own types."""
 import base64
 import json
+import random
 import re
 from typing import Any
 
 from common import has, lacks, typed
-from testlib import Member, expect_equal, test
+from testlib import ORLOPCTL, Member, attempt, expect_equal, folder, test
 from testlib.etcd_files import crc32c
 
 WEB, PASSWORD = "/registry/deployments/shop/web", "/registry/secrets/shop/password"
@@ -56,6 +57,22 @@ def shown(member: Member, *words: str) -> str:
     return re.sub(r"\x1b\[[0-9;]*m|\r", "", terminal.text())
 
 
+def changes(member: Member, pairs: list[tuple[str, Any, Any]], *words: str) -> str:
+    """The diff between the first and the second value of each key. A value that is not bytes is written as JSON."""
+    ends = []
+    for side in 1, 2:
+        ends.append(max(member.put(pair[0], pair[side] if isinstance(pair[side], bytes) else json.dumps(pair[side])) for pair in pairs))
+    return member.ctl("diff", *ends, *words)
+
+
+def custom(*writers: tuple[str, ...], generation: int = 1, labels: Any = None, **content: Any) -> dict[str, Any]:
+    """A writer is its name, the second of its write, its subresource, and the parts of the object that it owns."""
+    entries = [{"manager": name, "time": f"2026-01-01T00:00:0{second}Z", "fieldsV1": {f"f:{part}": {} for part in parts},
+                **({"subresource": through} if through else {})} for name, second, through, *parts in writers]
+    return {"apiVersion": "example.com/v1", "kind": "Widget", **content,
+            "metadata": {"name": "w", "namespace": "shop", "generation": generation, "labels": labels, "managedFields": entries}}
+
+
 @test
 def a_diff_a_history_and_a_plan_name_the_changed_field_and_its_manager() -> None:
     member = Member().start()
@@ -67,7 +84,11 @@ def a_diff_a_history_and_a_plan_name_the_changed_field_and_its_manager() -> None
     has(shown(member, "get", WEB, "--history"), "3\tPUT\t" + change % ("1.0", "2.0"))
     has(shown(member, "get", WEB, "--history", "--rev=3"), change % ("1.0", "2.0"))
     has(shown(member, "restore", WEB, "--rev=2", "--dry-run"), f"~ {WEB}\n    spec.template.spec.containers[web].image: web:2.0 -> web:1.0")
-    expect_equal(member.ctl("diff", "2", "3"), f"~ {WEB}\tapps/v1 Deployment shop/web -> apps/v1 Deployment shop/web\n", "a pipe")
+    for words in ["diff", "2", "3"], ["diff", "1", "3"], ["get", WEB, "--history"]:
+        expect_equal(member.ctl(*words), shown(member, *words), f"{words} in a pipe")
+    has(member.ctl("restore", WEB, "--rev=2", "--dry-run"), "image: web:2.0 -> web:1.0")
+    expect_equal(json.loads(member.ctl("diff", "2", "3", "-w=jsonl"))["fields"],
+                 [{"path": "spec.template.spec.containers[web].image", "before": "web:1.0", "after": "web:2.0"}], "the fields in jsonl")
     whole = shown(member, "get", WEB)
     has(whole, '"image": "web:2.0"')
     lacks(whole, "managedFields", "resourceVersion")
@@ -83,6 +104,25 @@ def a_manager_that_has_only_lost_fields_is_not_named() -> None:
         member.put(WEB, deployment(image, manager("apply", 1, fields)))
     has(shown(member, "diff", "2", "3"), f"~ {WEB}\n")
     has(shown(member, "diff", "3", "4"), f"~ {WEB}  (apply)\n")
+
+
+@test
+def a_manager_is_named_only_for_what_it_may_have_changed() -> None:
+    member = Member().start()
+    rows: list[tuple[list[tuple[str, ...]], dict[str, Any], str]] = [
+        ([("controller", "2", "status", "status", "metadata")], {"spec": 2, "status": 2}, ""),
+        ([("controller", "2", "", "status")], {"spec": 2, "status": 2}, ""),
+        ([("controller", "2", "status", "status"), ("helm", "2", "", "spec")], {"spec": 2, "status": 2}, "  (helm)"),
+        ([("controller", "2", "status", "status")], {"status": 2}, "  (controller)"),
+        ([("labeller", "2", "", "metadata")], {"labels": "new"}, "  (labeller)"),
+        ([("labeller", "2", "", "metadata")], {"labels": "new", "spec": 2}, "  (labeller, unknown)"),
+        ([("labeller", "2", "", "metadata"), ("helm", "2", "", "spec")], {"labels": "new", "spec": 2}, "  (labeller, helm)"),
+        ([("ancient-changes", "1", "", "spec"), ("helm", "2", "", "spec")], {"spec": 2}, "  (helm)"),
+    ]
+    key, old = "/registry/example.com/widgets/shop/w", {"spec": 1, "status": 1}
+    for writers, new, named in rows:
+        text = changes(member, [(key, custom(**old), custom(*writers, **old | new))], key)
+        expect_equal(text.splitlines()[0], f"~ {key}{named}", f"the managers of {new} among {writers}")
 
 
 @test
@@ -138,9 +178,18 @@ def json_is_compared_by_field() -> None:
         ({"a": 1, "b": 2}, {"b": 2, "a": 1}, ["(no field differs)"]),
         ({"a": 1}, {"a": "1"}, ['a: 1 -> "1"']),
         ({"a": 2**63 + 1}, {"a": 2**63}, [f"a: {2**63 + 1} -> {2**63}"]),
-        ({"a": ""}, {"b": {"c.d": [True]}}, ['a: "" -> (none)', 'b["c.d"][0]: (none) -> true']),
+        ({"a": ""}, {"b": {"c.d": [True]}}, ['a: "" -> (none)', 'b: (none) -> {"c.d":[true]}']),
+        ({"rules": [{"from": "net"}]}, {"rules": [{}]}, ['rules[0]: {"from":"net"} -> {}']),
+        ({"rules": [{"from": "net"}]}, {"rules": []}, ['rules: [{"from":"net"}] -> []']),
+        ({"a": 1}, {"a": 1, "b": "1", "c": 1}, ['b: (none) -> "1"', "c: (none) -> 1"]),
+        ({"a": 1}, {"a": 1, "b": {"c": long[:190], "root": True}}, ["b: (none) -> {…}", f"b.c: (none) -> {long[:190]}", "b.root: (none) -> true"]),
+        ([{"name": "a"}], [{"name": "b"}, {"name": "a"}], ['[b]: (none) -> {"name":"b"}', ' (order): ["a"] -> ["b","a"]']),
+        ([{"key": "a", "for": 1}, {"key": "b", "for": 1}], [{"key": "b", "for": 2}], ['[0]: {"key":"a","for":1} -> (none)', "[0].for: 1 -> 2"]),
+        (["--level=1"], ["--quiet", "--level=2"], ["[0]: (none) -> --quiet", "[1]: --level=1 -> --level=2"]),
+        ({"t": "a\n" * 30, "z": 1}, {"t": "b\n" * 30, "z": 2},
+         [*(f"t line {i + 1}: a -> b" for i in range(20)), "t (10 more changes): … -> …", "z: 1 -> 2"]),
         ({"a": {"b": 1}}, {"a": None}, ['a: {"b":1} -> null']),
-        ({"\x1b[2J": "\x1b[2J"}, {}, [r'["\x1b[2J"]: "\u001b[2J" -> (none)']),
+        ({"\x1b[2J": "\x1b[2J", "a": 1}, {"a": 1}, [r'["\x1b[2J"]: "\u001b[2J" -> (none)']),
         (["a", "b", "c", "d", "e"], ["new", "a", "b", "d", "f"], ["[0]: (none) -> new", "[2]: c -> (none)", "[4]: e -> f"]),
         ([{"name": "a"}, {"name": "b", "n": 1}], [{"name": "b", "n": 2}, {"name": "a"}],
          ["[b].n: 1 -> 2", ' (order): ["a","b"] -> ["b","a"]']),
@@ -158,15 +207,25 @@ def json_is_compared_by_field() -> None:
         ({"t": "\n".join(["a", *nets])}, {"t": "\n".join(["a", *nets[::-1]])},
          ["t (too many differences to list): lines 2 to 3001 -> lines 2 to 3001"]),
         ({"t": "a" * 2000}, {"t": "b" * 2000}, [f"t (too many differences to list): {'a' * 200}… (2.0 kB) -> {'b' * 200}… (2.0 kB)"]),
-        ([], [0] * 203, [f"[{i}]: (none) -> 0" for i in range(200)] + ["and 3 more; `orlopctl get -w object` prints each version"]),
+        ([], [0] * 203, [".: [] -> […]", *(f"[{i}]: (none) -> 0" for i in range(203))]),
     ]
     member = Member().start()
     for side in 0, 1:
         for i, row in enumerate(rows):
             member.put(f"k{i:02}", json.dumps(row[side]))
-    changes = re.split(r"~ k\d\d\n", shown(member, "diff", str(1 + len(rows)), str(1 + 2 * len(rows))))[1:]
-    for (before, _, lines), change in zip(rows, changes, strict=True):
+    found = re.split(r"~ k\d\d\n", shown(member, "diff", str(1 + len(rows)), str(1 + 2 * len(rows))))[1:]
+    for (before, _, lines), change in zip(rows, found, strict=True):
         expect_equal(change, "".join(f"    {line}\n" for line in lines), f"the change of {before}")
+
+
+@test
+def a_replaced_value_takes_one_line_and_hides_no_other_field() -> None:
+    def hooks(seed: int, policy: str) -> list[dict[str, str]]:
+        bundle = base64.b64encode(b"the same subject" * 12 + random.Random(seed).randbytes(600)).decode()
+        return [{"name": f"h{i}", "caBundle": bundle, "failurePolicy": policy if i == 31 else "Fail"} for i in range(32)]
+
+    lines = changes(Member().start(), [("hooks", hooks(1, "Fail"), hooks(2, "Ignore"))]).splitlines()
+    expect_equal([line.split(":")[0].strip() for line in lines[1:]], [*(f"[h{i}].caBundle" for i in range(32)), "[h31].failurePolicy"], "the fields")
 
 
 @test
@@ -202,7 +261,10 @@ def no_view_shows_a_value_of_a_secret() -> None:
         views = [shown(member, *words) for words in (
             ["diff", "2", "4"], ["diff", "4", "5"], ["get", PASSWORD, "--rev=3"], ["get", PASSWORD, "--prefix"],
             ["get", PASSWORD, "--rev=2", "--stream"], ["get", PASSWORD, "--history"], ["restore", PASSWORD, "--rev=2", "--dry-run"])]
-        lacks("".join(views), "hush", "aHVza")
+        piped = [member.ctl(*words) for words in (["diff", "1", "4"], ["diff", "2", "4"], ["get", PASSWORD, "--history"])]
+        fields = json.loads(member.ctl("diff", "2", "3", "-w=jsonl"))["fields"]
+        lacks("".join(views + piped) + str(fields), "hush", "aHVza")
+        has(str(fields), "data.word")
         has(views[0], "    data.word: (masked) -> (masked)\n", 'metadata.annotations["any.example/copy"]: (masked) -> (masked)')
         lacks(views[0], "data.same")
         has(views[1], "-> (encrypted")
@@ -210,6 +272,75 @@ def no_view_shows_a_value_of_a_secret() -> None:
         has(views[3], "(encrypted: k8s:enc:aescbc:v1:key1)")
         word = json.loads(member.ctl("get", PASSWORD, "--rev=3", "-w", "object"))["data"]["word"]
         expect_equal(base64.b64decode(word), b"hush\n2", "the value in -w object")
+
+
+@test
+def the_entries_of_a_secret_are_masked_when_all_come_or_go() -> None:
+    member, secret = Member().start(), {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "password"}}
+    for count in 1, 50:
+        full = secret | {"data": {f"word{i}": "hush" for i in range(count)}}
+        for pair in (PASSWORD, secret, full), (PASSWORD, full, secret):
+            for text in changes(member, [pair]), str(json.loads(changes(member, [pair], "-w=jsonl"))["fields"]):
+                has(text, f"word{count - 1}", "(masked)")
+                lacks(text, "hush")
+
+
+@test
+def only_what_controllers_write_by_themselves_is_routine() -> None:
+    def lease(holder: str) -> bytes:
+        return stored("coordination.k8s.io/v1", "Lease", "node", field(2, field(1, holder)))
+
+    member, widget, status = Member().start(), "example.com/widgets/shop/w", ("operator", "1", "status", "status")
+    rows: list[tuple[str, Any, Any, bool]] = [
+        (widget, custom(status=1), custom(status=2, generation=2), True),
+        (widget, custom(status, status=1), custom(("operator", "2", "status", "status"), status=2), True),
+        (widget, custom(status, status=1), custom(status, status=2, generation=3), False),  # the spec was changed, and changed back
+        (widget, custom(status=1), custom(status, ("k9s", "2", "approval", "status"), status=2), False),
+        (widget, custom(("k9s", "2", "approval", "status"), status=2), custom(status=1), False),
+        (widget, custom(status=1), custom(("kubectl-patch", "2", "status", "status"), status=2), False),
+        ("leases/shop/node", lease("a"), lease("b"), True),
+        ("events/shop/e", ENCRYPTED, ENCRYPTED + b"1", True),
+        ("example.com/events/shop/w", custom(spec=1), custom(spec=2), False),
+        ("example.com/events/shop/w", ENCRYPTED, ENCRYPTED + b"1", False),
+        ("secrets/masterleases/s", ENCRYPTED, ENCRYPTED + b"1", False),
+    ]
+    for prefix in "/registry/", "/clusters/first/":
+        for name, before, after, is_routine in rows:
+            pair = prefix + name, before, after
+            for words in [], [prefix], [f"--etcd-prefix={prefix}", "--namespace=shop"]:
+                if "shop" in name or len(words) < 2:
+                    expect_equal(changes(member, [pair], *words).startswith("Not shown: 1 change"), is_routine, f"{pair} with {words}")
+            has(changes(member, [pair], prefix + name.split("/")[0]), f"~ {pair[0]}")
+    compaction = "compact_rev_key", b"1", b"2"
+    has(changes(member, [compaction]), "Not shown: 1 change")
+    has(changes(member, [compaction], "compact_rev_key"), "1 -> 2")
+
+
+@test
+def two_snapshots_are_compared_without_a_server() -> None:
+    member, monday, tuesday = Member().start(), f"{folder()}/monday.db", f"{folder()}/tuesday.db"
+    member.put("/registry/namespaces/kube-system", "{}")
+    for file, image in (monday, "web:1.0"), (tuesday, "web:2.0"):
+        member.put(WEB, deployment(image))
+        member.put("app/image", image)
+        member.ctl("snapshot", "save", file)
+    for words, status, advice in (([f"--snapshot={monday}", tuesday], 1, "--snapshot FIRST --snapshot SECOND"),
+                                  ([monday, tuesday], 128, "--snapshot FIRST --snapshot SECOND"),
+                                  (["2", "3", "apq/"], 1, 'begins with "apq/"'),
+                                  ([f"--snapshot={monday}"] * 3, 128, "diff takes two"),
+                                  (["--snapshot=", f"--snapshot={monday}"], 128, "is empty")):
+        done = member.attempt("diff", *words)
+        expect_equal((done.returncode, done.stdout), (status, ""), f"the outcome of {words}")
+        has(done.stderr, advice)
+    expect_equal(member.ctl("diff", "4", "5", "app/"), "", "a prefix whose keys are the same")
+    selections = [], ["app/"], ["--namespace=shop"], ["--namespace=shop", "--etcd-prefix=registry"]
+    wanted = [member.ctl("diff", "4", "6", *words) for words in selections]
+    member.stop()
+    for words, output in zip(selections, wanted, strict=True):
+        done = attempt(ORLOPCTL, f"--endpoints={member.url}", "diff", f"--snapshot={monday}", f"--snapshot={tuesday}", *words)
+        expect_equal((done.returncode, done.stdout), (0, output), f"the outcome with {words}")
+        has(output, "web:1.0 -> web:2.0")
+        has(done.stderr, f"revision 4 of {monday} with revision 6 of {tuesday}")
 
 
 @test
@@ -226,7 +357,8 @@ def a_diff_counts_leases_events_and_status_unless_it_names_them() -> None:
     has(lines[1], "Not shown: 3 changes")
     has(shown(member, "diff", "4", "8", "/registry/leases"), "spec.holderIdentity: holder-0 -> holder-1")
     has(shown(member, "diff", "4", "8", WEB), "status.readyReplicas: 1 -> 2")
-    expect_equal(len(member.ctl("diff", "4", "8").splitlines()), 4, "the lines in a pipe")
+    expect_equal(member.ctl("diff", "4", "8").splitlines(), lines, "the lines in a pipe")
+    expect_equal(len(member.ctl("diff", "4", "8", "-w=jsonl").splitlines()), 4, "the lines in jsonl")
     has(shown(member, "restore", "/registry/", "--prefix", "--rev=4", "--dry-run"), lease, "status.readyReplicas")
 
 

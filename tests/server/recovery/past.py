@@ -189,6 +189,23 @@ def one_replay_serves_both_moments_of_a_diff() -> None:
         done = member.attempt("diff", *ends, f"--backup-target={site.target}", env=site.env)
         expect_equal([line.replace('""', "") for line in done.stdout.splitlines()], wanted, f"the output of {done}")
         expect_equal(done.stderr.count(" from the backup"), replays, f"the replays of {done}")
+        for end in {early, late} & set(ends):
+            has(done.stderr, f"revision {old if end == early else new}, as of 2")
+        if set(ends) & {early, late}:
+            has(done.stderr, "Comparing revision %d with revision %d." % ((old, new) if wanted == forward else (new, old)))
+
+
+@test
+def a_read_at_a_time_says_which_revision_and_date_it_chose() -> None:
+    member = Member().start()
+    revision = member.put("k", "old")
+    then = moment()
+    member.put("k", "new")
+    for words in (["get", "k"], ["get", "k", "--history"], ["ls"], ["du"], ["dump"]):
+        has(member.attempt(*words, f"--rev={then}").stderr, "At 2", f"the cluster had revision {revision}.")
+    has(member.attempt("diff", then, "now").stderr, "At 2", f"Comparing revision {revision} with revision {revision + 1}.")
+    for words in ["get", "k", f"--rev={revision}"], ["diff", revision, revision + 1]:
+        expect_equal(member.attempt(*words).stderr, "", f"the notes of {words}")
 
 
 @test

@@ -24,14 +24,11 @@ static void need_access_to_all(struct ctl *c)
     orlop_reply_free(reply);
 }
 
-static const char *find_prefix(struct ctl *c)
+const char *subject_find_prefix(struct ctl *c, struct pieces keys)
 {
     const char *prefix = NULL;
     const struct orlop_kv *kv;
-    struct pieces keys;
 
-    need_access_to_all(c);
-    pieces_open(&keys, get_all(c, ORLOP_KEYS_ONLY));
     while ((kv = pieces_next(&keys)) != NULL) {
         const struct bytes cluster = object_cluster_prefix(ctl_from(kv->key));
         const char *found;
@@ -51,6 +48,15 @@ static const char *find_prefix(struct ctl *c)
             CTL_ERROR,
             "found no Kubernetes cluster in this store: check --endpoints, or pass the API server's --etcd-prefix");
     return prefix;
+}
+
+static const char *find_prefix(struct ctl *c)
+{
+    struct pieces keys;
+
+    need_access_to_all(c);
+    pieces_open(&keys, get_all(c, ORLOP_KEYS_ONLY));
+    return subject_find_prefix(c, keys);
 }
 
 /* The API server accepts its prefix with and without slashes at the ends. */
