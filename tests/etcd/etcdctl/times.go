@@ -15,9 +15,12 @@ func times(s *setup) error {
 	const writes, pace = 200, 20 * time.Millisecond // so that they span several seconds
 	run := func(arguments ...string) (string, error) {
 		arguments = append(arguments, fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort), "--dial-timeout=10s", "--command-timeout=20s")
-		out, err := testlib.Command(s.orlopctl, arguments...).CombinedOutput()
+		var notes strings.Builder
+		command := testlib.Command(s.orlopctl, arguments...)
+		command.Stderr = &notes
+		out, err := command.Output()
 		if err != nil {
-			err = fmt.Errorf("%q: %s", arguments, out)
+			err = fmt.Errorf("%q: %s", arguments, notes.String())
 		}
 		return strings.TrimSpace(string(out)), err
 	}

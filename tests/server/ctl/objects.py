@@ -182,9 +182,11 @@ def json_is_compared_by_field() -> None:
         ({"rules": [{"from": "net"}]}, {"rules": [{}]}, ['rules[0]: {"from":"net"} -> {}']),
         ({"rules": [{"from": "net"}]}, {"rules": []}, ['rules: [{"from":"net"}] -> []']),
         ({"a": 1}, {"a": 1, "b": "1", "c": 1}, ['b: (none) -> "1"', "c: (none) -> 1"]),
-        ({"a": 1}, {"a": 1, "b": {"c": long[:190], "root": True}}, ["b: (none) -> {…}", f"b.c: (none) -> {long[:190]}", "b.root: (none) -> true"]),
+        ({"a": 1}, {"a": 1, "b": {"c": long[:190], "root": True}},
+         ["b: (none) -> {…}", f"b.c: (none) -> {long[:190]}", "b.root: (none) -> true"]),
         ([{"name": "a"}], [{"name": "b"}, {"name": "a"}], ['[b]: (none) -> {"name":"b"}', ' (order): ["a"] -> ["b","a"]']),
-        ([{"key": "a", "for": 1}, {"key": "b", "for": 1}], [{"key": "b", "for": 2}], ['[0]: {"key":"a","for":1} -> (none)', "[0].for: 1 -> 2"]),
+        ([{"key": "a", "for": 1}, {"key": "b", "for": 1}], [{"key": "b", "for": 2}],
+         ['[0]: {"key":"a","for":1} -> (none)', "[0].for: 1 -> 2"]),
         (["--level=1"], ["--quiet", "--level=2"], ["[0]: (none) -> --quiet", "[1]: --level=1 -> --level=2"]),
         ({"t": "a\n" * 30, "z": 1}, {"t": "b\n" * 30, "z": 2},
          [*(f"t line {i + 1}: a -> b" for i in range(20)), "t (10 more changes): … -> …", "z: 1 -> 2"]),
@@ -225,7 +227,8 @@ def a_replaced_value_takes_one_line_and_hides_no_other_field() -> None:
         return [{"name": f"h{i}", "caBundle": bundle, "failurePolicy": policy if i == 31 else "Fail"} for i in range(32)]
 
     lines = changes(Member().start(), [("hooks", hooks(1, "Fail"), hooks(2, "Ignore"))]).splitlines()
-    expect_equal([line.split(":")[0].strip() for line in lines[1:]], [*(f"[h{i}].caBundle" for i in range(32)), "[h31].failurePolicy"], "the fields")
+    expect_equal([line.split(":")[0].strip() for line in lines[1:]],
+                 [*(f"[h{i}].caBundle" for i in range(32)), "[h31].failurePolicy"], "the fields")
 
 
 @test
