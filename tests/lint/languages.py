@@ -8,7 +8,7 @@ from testlib import BUILD, CACHE, FULL, ROOT, expect, fixture, folder, installed
 
 OLDER_FILES_AT = "d60e420"
 ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib", ":!tests/lib/tools")
-JAVASCRIPT_TOOLS = ("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0")
+JAVASCRIPT_TOOLS = ("eslint@10.18.0", "@eslint/js@10.0.1", "globals@17.16.0")
 INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
 KUBERNETES_FLAGS = "-gcflags=k8s.io/...=-l -dwarf=false"  # as in tests/apps/kubernetes/build, so that Go's cache has the packages
 SECONDS = 1200  # a first run downloads or compiles, and CI may leave a linter a tenth of a core
