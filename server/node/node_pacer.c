@@ -38,6 +38,11 @@ const struct node_slowdown *node_slowdown(const struct node *n)
     return &pacing_of(n)->slowdown;
 }
 
+uint64_t node_sync_latency_us(const struct node *n)
+{
+    return stage_stats(n->o.stage)->sync_latency_us;
+}
+
 struct report_recent node_slowed_seconds(const struct node *n)
 {
     return recent_report(&pacing_of(n)->slowed_seconds, n->now_ms);

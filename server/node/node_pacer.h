@@ -14,6 +14,7 @@ struct node_slowdown {
 const struct pacer *node_pacer(const struct node *n); /* valid as long as the node */
 void node_pacer_note_held_write(struct node *n);      /* it waits because of that limit */
 const struct node_slowdown *node_slowdown(const struct node *n);
+uint64_t node_sync_latency_us(const struct node *n);            /* as in struct stage_stats */
 struct report_recent node_slowed_seconds(const struct node *n); /* in which writes were throttled or stalled */
 
 #endif

@@ -60,13 +60,21 @@ void write_turns_admit(struct grpc_call *call, struct bytes message, write_handl
 
 /* --- turns ---------------------------------------------------------------------------------------------------- */
 
+/* Under a steady load no write is alone, so only the syncs show that the disk has become slow. */
+static uint64_t window_us(const struct rpc_server *s)
+{
+    const uint64_t latency_us = max_u64(s->writes.latency_us, node_sync_latency_us(s->node));
+
+    return WINDOW_US + WINDOW_PER_LATENCY * min_u64(latency_us, LATENCY_US_MAX);
+}
+
 static bool has_time(struct rpc_server *s, const struct write_lane *lane, uint64_t work_us)
 {
     if (node_pacer(s->node)->write_us_per_ms != 0 && lane->paced_us > 1000 * rpc_server_now_ms(s) + BURST_US) {
         node_pacer_note_held_write(s->node);
         return false;
     }
-    return lane->work_us == 0 || lane->work_us + work_us <= WINDOW_US + WINDOW_PER_LATENCY * s->writes.latency_us;
+    return lane->work_us == 0 || lane->work_us + work_us <= window_us(s);
 }
 
 static bool has_memory(const struct write_turns *t, struct bytes message)

@@ -28,6 +28,7 @@ struct place {
     struct booted b;
     const struct recovery *recovery; /* of a forced boot */
     uint64_t unix_ms;
+    uint64_t (*now_ns)(void); /* NULL: syncs take no time */
     char report[512];
 };
 
@@ -57,8 +58,6 @@ static inline void place_deinit(struct place *p)
     disk_destroy(p->disk);
 }
 
-/* Syncs take no time here. A test sets this to 0 before the boot, to make every sync count as slow. */
-
 struct how {
     size_t initial_count;
     const char *name;
@@ -82,6 +81,7 @@ static inline err_t boot(struct place *p, struct how how)
                              .force_new_cluster = how.force,
                              .recovery = p->recovery,
                              .unix_ms = p->unix_ms,
+                             .now_ns = p->now_ns,
                              .raft = {.heartbeat_ms = 100, .election_ms = 1000, .pre_vote = true},
                              .quota_bytes = INT64_MAX,
                              .max_learners = 1,

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "proto/pb.h"
+#include "server/node/node_pacer.h"
 #include "server/node/stage_private.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
@@ -349,5 +350,38 @@ Test(stage, results_come_back_before_the_upkeep_of_their_batch_runs)
     cr_expect_eq(calls, 0);
     rig_settle(g);
     cr_expect_eq(calls, 2);
+    rig_free(g);
+}
+
+static uint64_t sync_us;
+
+/* The WAL reads it before and after a sync. */
+static uint64_t stepping_ns(void)
+{
+    static uint64_t now_ns;
+
+    return now_ns += 1000 * sync_us;
+}
+
+Test(stage, the_sync_latency_follows_the_disk_and_excludes_the_time_for_the_bytes)
+{
+    static const struct {
+        const char *name;
+        uint64_t sync_us, latency_us_min, latency_us_max;
+    } rows[] = {
+        {"60 MB a second", MIB / 8 / 60, 0, 0},
+        {"30 ms more", MIB / 8 / 60 + 30000, 25000, 30000},
+        {"fast again", 100, 0, 1000},
+    };
+    struct rig *const g = rig_new(1);
+
+    g->place.now_ns = stepping_ns;
+    rig_restart(g);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        sync_us = rows[i].sync_us;
+        put(g, 30);
+        cr_expect_geq(node_sync_latency_us(g->n), rows[i].latency_us_min, "%s", rows[i].name);
+        cr_expect_leq(node_sync_latency_us(g->n), rows[i].latency_us_max, "%s", rows[i].name);
+    }
     rig_free(g);
 }
