@@ -17,6 +17,9 @@ enum {
     SUSPECT_READ_BYTES = 4096,       /* per iteration, from a client that mostly causes useless work */
     FLUSH_ROUNDS = 4,                /* rounds over the dirty list per loop iteration */
     CROWDED_FLUSH_BYTES = 16 * 1024, /* when memory is short: a full socket leaves a copy of this much */
+    HANDSHAKE_STEPS = 4,             /* per iteration; each takes up to a millisecond */
+    HANDSHAKE_READ_BYTES = 4096,     /* per step; a ClientHello fits */
+    CLIENT_HANDSHAKE_MS = 30 * 1000, /* from its first bytes; a gRPC client gives up after 20 s */
     CONNECTION_BYTES = 16 * 1024,
     TLS_CONNECTION_BYTES = 44 * 1024,
     /* One connection's part of each account, as a divisor. */
@@ -49,7 +52,7 @@ static bool is_blocked(const struct conn *c)
  * windows, or send other requests. HTTP/1 responses are sequential, so there the next request can wait. */
 static bool may_read(const struct conn *c)
 {
-    if (c->read_closed || c->read_paused || (c->input_held && !c->draining))
+    if (c->read_closed || c->read_paused || (c->input_held && !c->draining) || !list_empty(&c->handshake))
         return false;
     return !is_blocked(c) || (is_multiplexed(c) && !c->protocol->has_backlog(c));
 }
@@ -220,6 +223,31 @@ static void receive_encrypted(struct conn *c, struct bytes in)
     }
 }
 
+/* For the input in c->early. Nothing more is read until that has had its turn. */
+static void queue_handshake(struct conn *c)
+{
+    if (!c->has_hello)
+        net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + CLIENT_HANDSHAKE_MS);
+    c->has_hello = true;
+    c->r->unsettled = true;
+    list_add_tail(&c->loop->handshakes, &c->handshake);
+    conn_update_poll(c);
+}
+
+static void step_handshakes(struct conn_loop *loop)
+{
+    for (int step = 0; step < HANDSHAKE_STEPS && !list_empty(&loop->handshakes); step++) {
+        struct conn *c = LIST_ENTRY(loop->handshakes.next, struct conn, handshake);
+        struct buf early = buf_take(&c->early);
+
+        list_remove(&c->handshake);
+        if (!c->failed)
+            receive_encrypted(c, buf_bytes(&early));
+        buf_deinit(&early);
+        conn_update_poll(c);
+    }
+}
+
 /* "GET /path HTTP/1.x": three words, the last one the protocol. */
 static bool is_request_line(struct bytes line)
 {
@@ -242,11 +270,8 @@ static void sniff(struct conn *c, struct bytes in)
     buf_append_bytes(&c->early, in);
     seen = buf_bytes(&c->early);
     if (c->port->tls != NULL && seen.data[0] == 0x16) { /* a TLS handshake record */
-        early = buf_take(&c->early);
         start_tls(c);
-        if (c->tls != NULL)
-            receive_encrypted(c, buf_bytes(&early));
-        buf_deinit(&early);
+        queue_handshake(c);
         return;
     }
     n = seen.len < preface ? seen.len : preface;
@@ -295,18 +320,28 @@ static void input_ended(struct conn *c)
 
 void conn_receive(struct conn *c, struct bytes in)
 {
-    if (c->tls != NULL)
+    if (c->state == CONN_TLS) {
+        buf_append_bytes(&c->early, in);
+        queue_handshake(c);
+    } else if (c->tls != NULL) {
         receive_encrypted(c, in);
-    else
+    } else {
         conn_input(c, in);
+    }
+}
+
+static size_t read_bytes_max(const struct conn *c)
+{
+    if (c->state == CONN_TLS)
+        return HANDSHAKE_READ_BYTES;
+    return is_multiplexed(c) && c->protocol->suspect(c) ? SUSPECT_READ_BYTES : READ_BYTES;
 }
 
 /* One read per loop iteration, so that one client delays the others by at most the work for READ_BYTES. */
 static void read_socket(struct conn *c)
 {
     struct runtime *r = c->r;
-    bool suspect = is_multiplexed(c) && c->protocol->suspect(c);
-    ssize_t n = recv(c->fd, r->read_buffer, suspect ? SUSPECT_READ_BYTES : READ_BYTES, 0);
+    ssize_t n = recv(c->fd, r->read_buffer, read_bytes_max(c), 0);
 
     if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
         return;
@@ -479,11 +514,12 @@ static void flush(struct conn *c)
         close_when_done(c);
 }
 
-/* True: some connections must be flushed again soon. */
+/* True: some connections need another iteration soon. */
 static bool flush_dirty(struct net_flusher *f)
 {
     struct conn_loop *loop = LIST_ENTRY(f, struct conn_loop, flusher);
 
+    step_handshakes(loop);
     for (int round = 0; round < FLUSH_ROUNDS && !list_empty(&loop->dirty); round++) {
         struct list batch;
 
@@ -496,7 +532,7 @@ static bool flush_dirty(struct net_flusher *f)
         }
     }
     slow_readers_after_output(&loop->slow_readers);
-    return !list_empty(&loop->dirty);
+    return !list_empty(&loop->dirty) || !list_empty(&loop->handshakes);
 }
 
 /* --- the connections of a loop -------------------------------------------------------------------------------- */
@@ -529,6 +565,7 @@ struct conn_loop *conn_loop_of(struct runtime *r)
         return LIST_ENTRY(part, struct conn_loop, part);
     loop = mem_zalloc(sizeof *loop);
     list_init(&loop->dirty);
+    list_init(&loop->handshakes);
     reservations_init(&loop->reservations, r);
     slow_readers_init(&loop->slow_readers, r);
     loop->blocks.r = r;
@@ -608,6 +645,7 @@ struct conn *conn_open(struct conn_port *port, int fd)
     c->kept = (struct response_queue){.c = c, .evict = conn_evict};
     open_accounts(c);
     list_init(&c->dirty);
+    list_init(&c->handshake);
     list_add_tail(&port->conns, &c->link);
     c->loop->connections++;
     net_timer_init(r, &c->timer, on_timer);
@@ -638,6 +676,7 @@ void conn_close(struct conn *c)
     c->input_held = false;
     c->state = CONN_CLOSED;
     list_remove(&c->dirty);
+    list_remove(&c->handshake);
     list_remove(&c->link);
     net_timer_off(c->r, &c->timer);
     client_certificates_release(c->r->options.memory.certificates, c->certificate, uv_now(&c->r->loop));

@@ -13,6 +13,9 @@
  * costs FLUSH_BYTES here plus what its calls may queue, and urgent output waits behind at most FLUSH_BYTES and
  * UNSENT_BYTES. Reading continues until the protocol has a backlog, or pauses its input.
  *
+ * The input of a TLS handshake waits in a queue instead, of which each iteration takes only a few steps. Otherwise hundreds
+ * of new connections would keep the loop from Raft, from probes and from the clients that it has.
+ *
  * A connection is closed only from a flush, a timer or its listener, never inside a protocol's callback. Callbacks use
  * conn_fail() (close now, and drop unwritten output) or conn_finish() (close once everything is written). */
 #ifndef ORLOP_SERVER_NET_CONN_H
@@ -26,14 +29,14 @@
 #include "server/net/loop/runtime_private.h"
 
 enum {
-    FLUSH_BYTES = 256 * 1024,  /* produced per connection and round, for fairness */
-    UNSENT_BYTES = 512 * 1024, /* unsent in the kernel: keeps a fast link busy until the next write */
-    SNIFF_BYTES_MAX = 4096,    /* a request line must end within this */
-    HANDSHAKE_TIMEOUT_MS = 10 * 1000,
-    LINGER_TIMEOUT_MS = 60 * 1000, /* for a client that does not read the last bytes */
-    CONN_QUEUE_HIGH = 256 * 1024,  /* bytes queued per response: stop producing above this, */
-    CONN_QUEUE_LOW = 64 * 1024,    /* and continue below this */
-    DRAIN_TIMEOUT_MS = 500,        /* closing with unread input resets the connection and loses output */
+    FLUSH_BYTES = 256 * 1024,         /* produced per connection and round, for fairness */
+    UNSENT_BYTES = 512 * 1024,        /* unsent in the kernel: keeps a fast link busy until the next write */
+    SNIFF_BYTES_MAX = 4096,           /* a request line must end within this */
+    HANDSHAKE_TIMEOUT_MS = 10 * 1000, /* for a member's handshake, and for the first bytes of a client's */
+    LINGER_TIMEOUT_MS = 60 * 1000,    /* for a client that does not read the last bytes */
+    CONN_QUEUE_HIGH = 256 * 1024,     /* bytes queued per response: stop producing above this, */
+    CONN_QUEUE_LOW = 64 * 1024,       /* and continue below this */
+    DRAIN_TIMEOUT_MS = 500,           /* closing with unread input resets the connection and loses output */
 };
 
 enum conn_state { CONN_SNIFF, CONN_TLS, CONN_OPEN, CONN_CLOSED };
@@ -83,6 +86,7 @@ struct conn_loop {
     struct runtime_part part;
     struct net_flusher flusher;
     struct list dirty;         /* struct conn with pending output */
+    struct list handshakes;    /* struct conn whose `early` has a step of its handshake */
     atomic_size_t connections; /* other loops read and change it */
     struct buf gather;         /* one connection's output in one iteration, */
     struct buf sealed;         /* and the same encrypted */
@@ -113,8 +117,9 @@ struct conn_port {
 };
 
 struct conn {
-    struct list link;  /* port's connections */
-    struct list dirty; /* loop's dirty list, or alone */
+    struct list link;      /* port's connections */
+    struct list dirty;     /* loop's dirty list, or alone */
+    struct list handshake; /* loop's queue of handshakes, or alone */
     struct runtime *r;
     struct conn_loop *loop;
     struct conn_port *port;
@@ -125,6 +130,7 @@ struct conn {
     enum conn_state state;
     bool secure;          /* TLS */
     bool placed;          /* it has sent data, and stays on this loop */
+    bool has_hello;       /* its TLS handshake has begun */
     bool moved;           /* to another loop, where it is counted */
     bool native;          /* a plain gRPC server; false: gRPC behind the HTTP server of a shared TLS port */
     bool changes_members; /* it has announced H2_SETTING_CHANGES_MEMBERS */
@@ -139,7 +145,7 @@ struct conn {
     struct client_certificate *certificate; /* NULL: none is tracked */
     struct h2 *h2;
     struct http1 *http1;
-    struct buf early;           /* bytes of the sniffing phase */
+    struct buf early;           /* bytes of the sniffing phase, or of a handshake that waits */
     struct response_queue kept; /* output that the kernel has not accepted */
     bool full;                  /* the socket buffer is full until poll reports it writable */
     int64_t written;            /* bytes that the kernel has accepted */

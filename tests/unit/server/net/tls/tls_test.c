@@ -2,6 +2,7 @@
  * change. The client is client/. */
 #include <criterion/criterion.h>
 
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -319,21 +320,66 @@ Test(tls, cleartext_on_a_TLS_port_is_closed_without_an_answer)
     test_files_remove(&made);
 }
 
-Test(tls, a_handshake_that_stalls_is_cut_off_after_ten_seconds)
+Test(tls, a_silent_client_is_cut_off_after_ten_seconds_and_a_slow_handshake_is_not)
 {
     struct tls_options o = {0};
     struct net_fixture *f;
-    struct peer p;
+    struct peer p, slow;
 
     test_files_make(&made);
     f = start(&o);
+    slow = (struct peer){.fd = net_fixture_dial(f)};
+    peer_send(&slow, BYTES_LIT("\x16\x03\x01"));
     p = (struct peer){.fd = net_fixture_dial(f)};
-    peer_send(&p, BYTES_LIT("\x16\x03\x01"));
     peer_read(&p, "CLOSED", 8000);
     cr_expect(!p.closed);
     peer_await(&p, "CLOSED");
     cr_expect(p.closed);
+    peer_read(&slow, "CLOSED", 100);
+    cr_expect(!slow.closed);
     peer_close(&p);
+    peer_close(&slow);
+    net_fixture_stop(f);
+    test_files_remove(&made);
+}
+
+static size_t make_client_hello(uint8_t *out, int size)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = SSL_new(context);
+    int len;
+
+    SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_connect(ssl);
+    len = BIO_read(SSL_get_wbio(ssl), out, size);
+    cr_assert(len > 0 && len < size);
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    return (size_t)len;
+}
+
+Test(tls, a_burst_of_handshakes_leaves_the_loop_its_turns)
+{
+    enum { CLIENTS = 200, STEPS_PER_TURN = 4 };
+    struct tls_options o = {0};
+    struct net_fixture *f;
+    uint8_t hello[4096], byte;
+    const size_t len = make_client_hello(hello, sizeof hello);
+    int fds[CLIENTS], turns;
+
+    test_files_make(&made);
+    f = start(&o);
+    for (int i = 0; i < CLIENTS; i++)
+        fds[i] = net_fixture_dial(f);
+    net_fixture_let_loop_turn(f);
+    turns = net_fixture_counters(f).turns;
+    for (int i = 0; i < CLIENTS; i++)
+        cr_assert_eq(write(fds[i], hello, len), (ssize_t)len);
+    for (int i = 0; i < CLIENTS; i++)
+        cr_assert(read(fds[i], &byte, 1) == 1 && byte == 0x16, "client %d has no ServerHello", i);
+    cr_expect_geq(net_fixture_counters(f).turns - turns, CLIENTS / STEPS_PER_TURN - 1);
+    for (int i = 0; i < CLIENTS; i++)
+        close(fds[i]);
     net_fixture_stop(f);
     test_files_remove(&made);
 }
