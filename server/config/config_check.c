@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/utf8.h"
 
 #define MS(n)      ((int64_t)(n) * 1000000)
@@ -18,7 +19,7 @@ enum {
     ELECTION_TIMEOUT_MAX_MS = 50000,
     TICKS_PER_ELECTION_MIN = 5,
     USAGE_PREFIX_DEPTH_MAX = 16,
-    IO_THREADS_ENOUGH = 8
+    IO_THREADS_ENOUGH = 4
 };
 static const int64_t quota_default = 2147483648;
 static const int64_t retention_min = MS(100); /* revisions are sampled ten times in it */
@@ -99,12 +100,10 @@ static int64_t raise_raft_timeout(struct config *c, const char *flag, int64_t gi
     return SECONDS(5);
 }
 
-/* One core is for the thread that writes; on two a second loop would take more than it gives. */
-static uint64_t io_threads_for(unsigned cores)
+/* Each further loop costs CPU time at ordinary rates, and one is enough for the largest Kubernetes cluster. */
+uint64_t config_default_io_threads(unsigned cores)
 {
-    if (cores <= 2)
-        return 1;
-    return cores - 1 < IO_THREADS_ENOUGH ? cores - 1 : IO_THREADS_ENOUGH;
+    return cores < 4 ? 1 : min_u64(cores / 2 - 1, IO_THREADS_ENOUGH);
 }
 
 /* A doubtful period is no reason to keep a member down: it keeps or verifies every backup, and doctor reports that. */
@@ -142,7 +141,7 @@ static void derive_numbers(struct config *c)
     c->cache_basis_bytes = budget.cache_basis;
     c->page_cache_bytes = memory_budget_page_cache(&memory, budget);
     if (c->io_threads == 0)
-        c->io_threads = io_threads_for(cores_of_process());
+        c->io_threads = config_default_io_threads(cores_of_process());
     if (c->max_concurrent_streams == 0)
         c->max_concurrent_streams = UINT32_MAX;
     default_if_not_positive(&c->grpc_keepalive_min_time, SECONDS(300));

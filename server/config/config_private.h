@@ -123,6 +123,7 @@ bool config_file_read(struct config *c, const char *path, struct config_exit *ex
 /* The same from memory; what the fuzzer calls. */
 bool config_file_parse(struct config *c, struct bytes text, struct config_exit *exit);
 bool config_check(struct config *c, struct config_exit *exit);
+uint64_t config_default_io_threads(unsigned cores);
 bool config_check_cluster(struct config *c, struct config_exit *exit);
 void config_show_help(struct config *c, bool all, struct config_exit *exit);
 void config_show_version(struct config *c, struct config_exit *exit);

@@ -77,8 +77,8 @@ const struct config_flag config_table[] = {
            "orlop: 2 stores large values once, as soon as all members accept it; 1 keeps the present format; "
            "auto = 2 for new data directories, and no change for others."),
     MEMBER("io-threads", TYPE_UINT, io_threads, "0", false,
-           "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = number of cores "
-           "minus one, at most 8. gRPC connections are spread over the threads, which handle TLS, HTTP/2, gets, "
+           "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = half of the cores "
+           "minus one, from 1 to 4. gRPC connections are spread over the threads, which handle TLS, HTTP/2, gets, "
            "lists and watches in parallel. The first thread handles all other requests, the first four connections, "
            "the HTTP endpoints and the JSON gateway."),
     MEMBER("relaxed-prefix", TYPE_WORDS, relaxed_prefix, "", false,

@@ -10,7 +10,7 @@ import (
 const mainLoopConnections = 4
 
 // IOThreads is an environment for the member with this index. Members differ, because the default depends on the cores:
-// a Raspberry Pi 4 runs three I/O threads, and a host with two cores one. etcd ignores the variable.
+// a host with eight cores runs three I/O threads, and one with four cores one. etcd ignores the variable.
 func IOThreads(index int) []string {
 	return []string{fmt.Sprint("ETCD_IO_THREADS=", 3-2*(index%2))}
 }

@@ -771,3 +771,11 @@ Test(config, help_all_names_every_flag)
     }
     config_free(l.c);
 }
+
+Test(config, the_default_of_io_threads_is_half_of_the_cores_minus_one)
+{
+    static const unsigned rows[][2] = {{1, 1}, {2, 1}, {4, 1}, {5, 1}, {6, 2}, {8, 3}, {10, 4}, {256, 4}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect_eq(config_default_io_threads(rows[i][0]), rows[i][1], "%u cores", rows[i][0]);
+}
