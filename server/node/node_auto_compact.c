@@ -1,8 +1,14 @@
-/* Automatic compaction. The leader proposes it. Followers sample revisions too, so that a new leader can continue. */
+/* Automatic compaction. The leader proposes it. Followers sample revisions too, so that a new leader can continue.
+ *
+ * The samples begin anew at each start, and the program of a lone store may never run for a whole retention. So until they
+ * span it, such a store looks the revision up by the wall clock (server/apply/revision_times.h). */
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
+#include "server/apply/revision_times.h"
+#include "server/node/node_clocks.h"
 #include "server/node/node_private.h"
 
 enum {
@@ -10,7 +16,15 @@ enum {
     SAMPLES_PER_PERIOD = 10,
 };
 
+struct lookup {
+    struct kv_view *view; /* NULL: none is under way */
+    struct time_stamp now;
+    uint64_t unix_ms;
+    int64_t revision; /* 0: the store cannot tell */
+};
+
 struct auto_compaction {
+    struct lookup lookup; /* the last one */
     struct own_request request;
     uint64_t sample_ms;  /* when the next sample is due */
     uint64_t compact_ms; /* the earliest time for the next compaction */
@@ -48,6 +62,40 @@ static size_t samples_wanted(const struct node *n)
     return (size_t)((n->o.auto_compact_ms + interval_ms - 1) / interval_ms) + 1;
 }
 
+static void find_revision(void *ctx)
+{
+    struct lookup *l = &auto_of(ctx)->lookup;
+    struct time_answer answer;
+
+    if (revision_times_find(l->view, &l->now, l->unix_ms, &answer) == OK && answer.verdict == TIME_KNOWN)
+        l->revision = answer.revision;
+}
+
+static void found_revision(void *ctx)
+{
+    struct node *n = ctx;
+    struct lookup *l = &auto_of(n)->lookup;
+
+    kv_view_unref(l->view);
+    l->view = NULL;
+    if (n->life == LIFE_READY)
+        propose_compaction(n, l->revision);
+}
+
+/* The time is rounded down to a period, so that a store that is opened every few seconds still compacts once per period. */
+static void look_up_revision(struct node *n)
+{
+    struct lookup *l = &auto_of(n)->lookup;
+    const struct time_stamp now = node_stamp_now(n);
+    const uint64_t oldest_ms = now.unix_ms - min_u64(now.unix_ms, n->o.auto_compact_ms);
+    const uint64_t unix_ms = oldest_ms - oldest_ms % period_ms(n);
+
+    if (l->view != NULL || unix_ms == l->unix_ms)
+        return;
+    *l = (struct lookup){.view = kv_view_ref(n->view), .now = now, .unix_ms = unix_ms};
+    node_call_aside(n, find_revision, found_revision, n);
+}
+
 static void sample_periodic(struct node *n)
 {
     struct auto_compaction *a = auto_of(n);
@@ -59,6 +107,8 @@ static void sample_periodic(struct node *n)
     else
         a->samples = mem_realloc_array(a->samples, ++a->sample_count, sizeof *a->samples);
     a->samples[a->sample_count - 1] = kv_view_revision(n->view);
+    if (a->sample_count < wanted && node_is_lone_store(n) && n->o.wall_ms != NULL)
+        look_up_revision(n);
     if (a->sample_count == wanted && n->status.role == RAFT_LEADER && n->now_ms >= a->compact_ms) {
         a->compact_ms = n->now_ms + period_ms(n);
         propose_compaction(n, a->samples[MUTANT(COMPACTS_YOUNG) ? wanted - 1 : 0]);
@@ -88,6 +138,7 @@ static uint64_t deadline_ms(const struct node *n)
 
 static void deinit(struct node *n)
 {
+    kv_view_unref(auto_of(n)->lookup.view);
     mem_free(auto_of(n)->samples);
 }
 

@@ -1,7 +1,8 @@
 """An embedded store in a program that runs for only a moment each time."""
 import os
 
-from testlib import skip, test
+from closed_ttls import MACHINE, machine
+from testlib import folder, preloaded, skip, test
 from testlib.loop_host import tmpfs
 from user_programs import python
 
@@ -45,3 +46,30 @@ def a_thousand_short_runs_do_not_fill_their_volume() -> None:
     volume = tmpfs("size=160m")
     for first in range(0, 1000, 100):
         python(RUNS, volume, first)
+
+
+DAILY_JOB = """
+    with orlop.Server(sys.argv[1], ["--log-level=fatal", "--auto-compaction-retention=36h"]) as server, server.client(timeout=120) as store:
+        def is_kept(revision):
+            try:
+                return store.get("run", revision) is not None
+            except orlop.Compacted:
+                return False
+
+        revision, oldest = store.put("run", "v"), int(sys.argv[2])
+        until(lambda: oldest == 2 or not is_kept(oldest - 1), "the compaction")
+        time.sleep(0.3)  # for one that must not come
+        assert all(map(is_kept, range(oldest, revision + 1))), f"history that the retention covers is gone at revision {revision}"
+"""
+
+
+@test
+def a_retention_counts_the_time_while_the_store_is_closed() -> None:
+    """Each run writes one revision, from 2 on."""
+    library, date = preloaded(MACHINE), 1_900_000_000
+    for runs in ([(0, 2), (1, 2), (2, 2), (3, 3), (4, 4), (10, 6)],  # the day of each run, and the oldest revision that it can read
+                 [(0, 2), (1, 2), (400, 2)],  # such a pause may be a wrong clock
+                 [(10, 2), (11, 2), (5, 2)]):
+        data = f"{folder()}/data"
+        for boot, (day, oldest) in enumerate(runs):
+            python(DAILY_JOB, data, oldest, env=machine(library, boot, 1000, date + day * 86400))
