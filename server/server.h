@@ -25,6 +25,8 @@ struct server_tls;      /* server/drivers/server_tls.h */
 struct snapshot_stats;  /* server/metrics/snapshot_stats.h */
 struct server;
 
+enum { SERVER_DRAIN_MS_MAX = 20000 }; /* that a stop waits for gateways to move their connections */
+
 /* What the program around the member provides. All is borrowed for the member's life. */
 struct server_host {
     const struct config *config;
@@ -41,6 +43,8 @@ struct server_host {
     /* Every few seconds, on the loop's thread, with a list of admin/health/problems.h. NULL: none are looked for. */
     void (*problems)(void *ctx, struct bytes list);
     void (*failing)(void *ctx, const char *why); /* after a fatal error, before any call ends with it; may be NULL */
+    /* On the loop's thread, again and again while a stop waits for gateways. False or NULL: it must not wait. */
+    bool (*delay_stop)(void *ctx);
 };
 
 struct server_options { /* the pointers are borrowed, and the same for every run in a process */
@@ -66,7 +70,8 @@ MUST_CHECK err_t server_start(struct server *s, const struct server_store *store
 
 /* After server_start(). */
 struct server_end server_run(struct server *s);
-/* From any thread, before server_close(). A leader first transfers its leadership. */
+/* From any thread, before server_close(). A leader first transfers its leadership, and gateways move their
+ * connections. */
 void server_stop(struct server *s);
 
 struct server_exit {

@@ -262,6 +262,13 @@ static void on_member_ready(void *ctx)
     on_ready(l->logger);
 }
 
+static bool delay_stop(void *ctx)
+{
+    const struct life *l = ctx;
+
+    return signals_delay_limit(l->signals);
+}
+
 static bool gives_up(void *ctx, err_t cause, uint64_t lasted_ms)
 {
     (void)ctx, (void)cause;
@@ -283,6 +290,7 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
     const struct start_options options = {.host = {.config = c,
                                                    .logger = logger,
                                                    .ready = on_member_ready,
+                                                   .delay_stop = delay_stop,
                                                    .ctx = &life,
                                                    .managed = managed->given == NULL ? NULL : &managed->host},
                                           .socket_mode = 0777 & ~given_umask,
@@ -303,7 +311,10 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
     if (!managed_start_install(managed, c, logger))
         return 1;
     managed->member = life.member = start_new(&options);
-    signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
+    signals_set_limit(signals, (struct signals_limit){.ms = c->election_timeout_ms + STOP_LIMIT_MS,
+                                                      .delay_ms_max = SERVER_DRAIN_MS_MAX,
+                                                      .overdue = stop_overdue,
+                                                      .ctx = logger});
     end = start_run(life.member);
     signals_hold(signals);
     signals_set_limit(signals, (struct signals_limit){0});

@@ -9,6 +9,7 @@
 #endif
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/thread.h"
 
 enum { STEP_MS = 100, OVERDUE_MS = 500 };
@@ -23,7 +24,8 @@ struct signals {
     void (*idle)(void);
     void (*before_exit)(void);
     struct signals_limit limit;
-    uint64_t stop_ms; /* limit.ms at the first signal; constant from then on */
+    struct signals_limit enforced; /* `limit` at the first signal; constant from then on */
+    atomic_bool is_delayed, is_repeated;
 };
 
 /* QEMU turns raise() into a signal for the whole process, which the waiting thread then receives. That thread must
@@ -99,7 +101,12 @@ static void *enforce_limit(void *arg)
 {
     struct signals *e = arg;
 
-    sleep_running(e->stop_ms);
+    for (uint64_t slept_ms = 0, delay_ms = 0; slept_ms < delay_ms + e->enforced.ms;) {
+        sleep_running(STEP_MS);
+        slept_ms += STEP_MS;
+        if (atomic_exchange(&e->is_delayed, false))
+            delay_ms = min_u64(slept_ms, e->enforced.delay_ms_max);
+    }
     start_detached(report_overdue, e);
     sleep_running(OVERDUE_MS);
     signals_exit_by(atomic_load(&e->signal));
@@ -112,8 +119,9 @@ static void take(struct signals *e, int number)
         e->before_exit();
         signals_exit_by(number);
     }
-    if (atomic_exchange(&e->signal, number) == 0 && e->limit.ms > 0) {
-        e->stop_ms = e->limit.ms;
+    e->is_repeated = atomic_exchange(&e->signal, number) != 0;
+    if (!e->is_repeated && e->limit.ms > 0) {
+        e->enforced = e->limit;
         start_detached(enforce_limit, e);
     }
     if (e->state == SERVING)
@@ -178,6 +186,14 @@ void signals_set_limit(struct signals *e, struct signals_limit limit)
     pthread_mutex_lock(&e->lock);
     e->limit = limit;
     pthread_mutex_unlock(&e->lock);
+}
+
+bool signals_delay_limit(struct signals *e)
+{
+    if (e->is_repeated)
+        return false;
+    e->is_delayed = true;
+    return true;
 }
 
 void signals_hold(struct signals *e)

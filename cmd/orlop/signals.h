@@ -37,10 +37,13 @@ bool signals_resume(struct signals *e); /* false: a signal arrived, and the proc
  * signal. A zeroed limit: none, and overdue() is not called any more. */
 struct signals_limit {
     uint64_t ms;
+    uint64_t delay_ms_max; /* that signals_delay_limit() can add */
     void (*overdue)(void *ctx);
     void *ctx;
 };
 void signals_set_limit(struct signals *e, struct signals_limit limit);
+/* From any thread: the limit counts from now on. False: a second signal has asked for haste, and nothing is delayed. */
+bool signals_delay_limit(struct signals *e);
 
 /* The last signal received while SERVING or HELD; 0: none. Valid as long as the process lives. */
 const atomic_int *signals_received(const struct signals *e);

@@ -76,6 +76,8 @@ void rpc_server_free(struct rpc_server *s); /* all calls closed */
 /* The table for grpc_options.methods. */
 const struct grpc_method *rpc_methods(size_t *count);
 
+/* From now on it tells gateways to use another member. */
+void rpc_server_will_stop(struct rpc_server *s);
 /* Ends the watchers that have lost their right. */
 void rpc_server_users_changed(struct rpc_server *s);
 /* One slice of every answer that is in the making; true: more can be done now. */

@@ -51,6 +51,7 @@ struct rpc_server {
     size_t kept_list_bytes;  /* services/range.c */
     struct arena get_arena;  /* likewise; in the call's arena, a value would stay until the client has read */
     uint32_t snapshot_count; /* being sent */
+    bool will_stop;
     struct log_limit denials, refusals;
     struct bytes response; /* of the call that rpc_reply() is finishing */
     struct rpc_stats stats;

@@ -28,14 +28,14 @@ static void end_fatally(struct server *s, const char *message, err_t cause, cons
 /* A stop that has begun is not turned into a restart. */
 static void ask_for_restart(struct server *s, enum server_end_reason reason)
 {
-    if (s->stop_phase < STOP_HANDING_OVER)
+    if (s->stop_phase < STOP_DRAINING)
         set_end(s, reason, OK, "");
 }
 
 /* The same, without waiting for open calls. Even a stop that has begun does not flush the database then. */
 static void restart_now(struct server *s, enum server_end_reason reason, err_t cause, const char *why)
 {
-    if (s->stop_phase < STOP_HANDING_OVER)
+    if (s->stop_phase < STOP_DRAINING)
         set_end(s, reason, cause, why);
     s->end.flushes = false;
     server_end_loop(s);
@@ -50,7 +50,7 @@ static bool may_heal(const struct server *s)
 {
     const struct kv_backend *tables = s->store.booted.tables;
 
-    return s->backup != NULL && s->stop_phase < STOP_HANDING_OVER && node_is_alone(s->node) &&
+    return s->backup != NULL && s->stop_phase < STOP_DRAINING && node_is_alone(s->node) &&
            tables->ops->is_damaged(tables);
 }
 
@@ -136,6 +136,8 @@ void server_removed(void *ctx)
 {
     struct server *s = ctx;
 
+    if (s->stop_phase == STOP_DRAINING)
+        server_stop_politely(s);
     if (s->stop_phase != STOP_NONE)
         return;
     s->stop_phase = STOP_REMOVED;

@@ -26,6 +26,7 @@
 enum stop_phase {
     STOP_NONE,
     STOP_REMOVED,      /* it serves for a moment more, so that the others receive its last acknowledgements */
+    STOP_DRAINING,     /* it serves while gateways move their connections to other members */
     STOP_HANDING_OVER, /* it serves until another member leads */
     STOP_CLOSING,      /* open calls end, and then the backup gets the last writes */
     STOP_PULSING,      /* it waits only for the witness */

@@ -3,8 +3,11 @@
 
 #include "server/drivers/backup/server_backup.h"
 #include "server/drivers/io_loops.h"
+#include "server/drivers/managed/server_managed.h"
+#include "server/node/health/node_readiness.h"
 #include "server/node/node_checkpoint.h"
 #include "server/node/witness/node_witness.h"
+#include "server/rpc/rpc.h"
 
 enum {
     STOP_GRACE_MS = 1000,   /* for open calls, when the member stops */
@@ -80,8 +83,18 @@ static bool has_other_leader(const struct server *s)
     return status.role != RAFT_LEADER && status.leader != 0;
 }
 
+static bool waits_for_gateways(struct server *s)
+{
+    const struct server_host *host = &s->o.host;
+
+    return host->delay_stop != NULL && client_accounts_delay_stop(s->accounts, runtime_now_ms(s->runtime)) &&
+           host->delay_stop(host->ctx);
+}
+
 void server_advance_stop(struct server *s)
 {
+    if (s->stop_phase == STOP_DRAINING && !waits_for_gateways(s))
+        server_stop_politely(s);
     if (s->stop_phase == STOP_HANDING_OVER && has_other_leader(s))
         server_stop_now(s);
     if (s->stop_phase == STOP_PULSING && !node_calls_witness(s->node))
@@ -92,19 +105,39 @@ void server_stop_timer_fired(void *ctx)
 {
     struct server *s = ctx;
 
-    if (s->stop_phase == STOP_PULSING)
+    if (s->stop_phase == STOP_PULSING) {
         server_end_loop(s);
-    else
+    } else if (s->stop_phase == STOP_DRAINING) {
+        log_warn0(s->logger, "gateways have not moved all their connections in time: closing the rest at once");
+        server_stop_politely(s);
+    } else {
         server_stop_now(s);
+    }
+}
+
+/* Raft learns of the stop first. If the other of two servers stopped meanwhile, this one would otherwise claim the witness,
+ * and the other could not start alone. It may lead again by the end, and then transfers the leadership once more. */
+static void begin_draining(struct server *s)
+{
+    log_info0(s->logger, "waiting for gateways to move their connections to other members");
+    (void)node_hand_over(s->node);
+    s->stop_phase = STOP_DRAINING;
+    runtime_timer_set(s->stop_timer, runtime_now_ms(s->runtime) + SERVER_DRAIN_MS_MAX);
 }
 
 static void stop_asked(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, stop);
+    char why[READINESS_REASON_BYTES];
 
+    rpc_server_will_stop(s->rpc);
+    server_managed_will_stop(s->managed);
     server_backup_will_stop(s->backup);
     node_checkpoint_ttls(s->node);
-    server_stop_politely(s);
+    if (s->stop_phase == STOP_NONE && waits_for_gateways(s) && !node_readiness_fails_now(s->node, why))
+        begin_draining(s);
+    else
+        server_stop_politely(s);
 }
 
 void server_stop(struct server *s)

@@ -10,6 +10,10 @@
 #include "base/url.h"
 
 enum { BUFFER_BYTES = 64 * 1024, CONNECT_TIMEOUT_MS = 5000, HOST_BYTES_MAX = 256, PORT_BYTES_MAX = 16 };
+enum {
+    HANDSHAKE_TURNS = 4, /* the client and the server each send twice */
+    HANDSHAKE_MS = 250,  /* a slower one no longer counts, so that it cannot hold up the others */
+};
 
 struct forward {
     const struct forward_options *o;
@@ -46,6 +50,8 @@ struct pair {
     uint16_t source_port; /* of the connection to it; 0: there is none yet */
     size_t failures;
     uint64_t accepted_ms;
+    uint64_t turns; /* how often the sender has changed; odd: the client has sent last */
+    bool is_listed; /* by forward_next_ports() */
     uv_getaddrinfo_t lookup;
     uv_connect_t connect;
     uv_timer_t timer; /* of the connect */
@@ -161,8 +167,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct side *s = stream->data;
 
-    if (n > 0)
+    if (n > 0) {
+        s->pair->turns += (s->pair->turns % 2 == 0) == (s == &s->pair->client);
         pass_on(s, uv_buf_init(buf->base, (unsigned)n));
+    }
     if (n >= 0)
         return;
     uv_read_stop(stream);
@@ -325,12 +333,20 @@ static bool goes_to(const struct pair *p, const char *endpoint)
     return !p->closing && strcmp(p->endpoint, endpoint) == 0;
 }
 
-bool forward_has_connections(const struct forward *f, const char *endpoint)
+struct forward_counts forward_count(const struct forward *f, const char *endpoint)
 {
-    for (const struct list *it = f->routed.next; it != &f->routed; it = it->next)
-        if (goes_to(LIST_ENTRY(it, struct pair, link), endpoint))
-            return true;
-    return false;
+    struct forward_counts counts = {0};
+
+    for (const struct list *it = f->routed.next; it != &f->routed; it = it->next) {
+        const struct pair *p = LIST_ENTRY(it, struct pair, link);
+
+        if (!goes_to(p, endpoint))
+            continue;
+        counts.connections++;
+        counts.unlisted += !p->is_listed;
+        counts.handshakes += p->turns < HANDSHAKE_TURNS && uv_now(&f->loop) < p->accepted_ms + HANDSHAKE_MS;
+    }
+    return counts;
 }
 
 size_t forward_next_ports(struct forward *f, const char *endpoint, uint32_t *ports, size_t ports_max)
@@ -340,9 +356,10 @@ size_t forward_next_ports(struct forward *f, const char *endpoint, uint32_t *por
 
     list_init(&listed);
     LIST_EACH_SAFE(it, next, &f->routed) {
-        const struct pair *p = LIST_ENTRY(it, struct pair, link);
+        struct pair *p = LIST_ENTRY(it, struct pair, link);
 
         if (count < ports_max && goes_to(p, endpoint)) {
+            p->is_listed = true;
             ports[count++] = p->source_port;
             list_remove(it);
             list_add_tail(&listed, it);

@@ -24,8 +24,14 @@ struct forward_router {
     int fd;
 };
 
+struct forward_counts {
+    size_t connections;
+    size_t unlisted;   /* by forward_next_ports() */
+    size_t handshakes; /* of TLS, that have begun in the last moments and not ended */
+};
+
 /* These three are for step(). */
-bool forward_has_connections(const struct forward *f, const char *endpoint);
+struct forward_counts forward_count(const struct forward *f, const char *endpoint);
 /* Lists their source ports, with 0 for one that is being dialled. The next call continues after the last one listed. */
 size_t forward_next_ports(struct forward *f, const char *endpoint, uint32_t *ports, size_t ports_max);
 size_t forward_cut(struct forward *f, const char *endpoint); /* closes them, and returns their number; a dial fails */

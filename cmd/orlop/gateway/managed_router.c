@@ -178,7 +178,7 @@ static void on_response(void *ctx, struct client_call *call, struct bytes messag
         return;
     }
     snprintf(m->problem, sizeof m->problem, "%s", response->problem);
-    m->result = *response->problem == '\0' ? PROBE_READY : PROBE_UNREADY;
+    m->result = response->is_stopping ? PROBE_STOPPING : *response->problem == '\0' ? PROBE_READY : PROBE_UNREADY;
     if (m->result == PROBE_READY && index_of(m) == r->selector.selected)
         take_reported_members(r, response->members);
 }
@@ -240,6 +240,7 @@ static void probe(struct managed_router *r, struct member *m, struct forward *f)
         request.drain_ports = arena_alloc(&r->scratch, drain_count * sizeof *request.drain_ports);
         request.n_drain_ports = forward_next_ports(f, endpoint_of(m), request.drain_ports, drain_count);
     }
+    request.delays_stop = r->selector.members[index_of(m)].delays_stop;
     m->result = PROBE_FAILED;
     client_call_send(client_call_start(m->client, &call), pb_encode_arena(&request.base, &r->scratch), true);
 }
@@ -252,7 +253,7 @@ static const char *problem_of(const struct managed_router *r, size_t member)
 
     if (!state->is_listed)
         return "it has left the member list";
-    return state->result == PROBE_UNREADY || state->result == PROBE_FAILED ? r->members[member].problem : "no response";
+    return state->result == PROBE_NONE || state->result == PROBE_READY ? "no response" : r->members[member].problem;
 }
 
 static void log_selection(const struct managed_router *r, size_t before, const char *problem)
@@ -285,6 +286,17 @@ static void carry_out(struct managed_router *r, struct member *m, struct forward
     }
 }
 
+static void count_connections(struct managed_router *r, size_t member, const struct forward *f)
+{
+    const struct member *m = &r->members[member];
+    struct selector_member *state = &r->selector.members[member];
+    const struct forward_counts counts = m->url == NULL ? (struct forward_counts){0} : forward_count(f, endpoint_of(m));
+
+    state->has_connections = counts.connections > 0;
+    state->has_undrained = counts.unlisted > 0;
+    state->handshakes = counts.handshakes;
+}
+
 static uint64_t step(struct forward_router *router, struct forward *f)
 {
     struct managed_router *r = router_of(router);
@@ -297,8 +309,7 @@ static uint64_t step(struct forward_router *router, struct forward *f)
         r->is_list_outdated)
         list_members(r, f);
     for (size_t i = 0; i < SELECTOR_MEMBERS_MAX; i++)
-        r->selector.members[i].has_connections =
-            r->members[i].url != NULL && forward_has_connections(f, endpoint_of(&r->members[i]));
+        count_connections(r, i, f);
     problem = problem_of(r, before);
     timeout_ms = selector_step(&r->selector, client_now_ms());
     if (r->selector.selected != before)

@@ -15,6 +15,8 @@ enum {
     LAST_RESORT_MS = 3000,  /* an election is over by then */
     PACED_DRAIN_COUNT = 16, /* per probe */
     URGENT_DRAIN_COUNT = 4096,
+    STOPPING_PROBE_MS = 100,
+    STOPPING_DRAIN_COUNT = 8, /* per probe, together with the handshakes */
 };
 
 static uint64_t silence_ms(const struct selector *s, const struct selector_member *m)
@@ -24,7 +26,7 @@ static uint64_t silence_ms(const struct selector *s, const struct selector_membe
 
 static bool responds(const struct selector *s, const struct selector_member *m)
 {
-    return (m->result == PROBE_READY || m->result == PROBE_UNREADY) && silence_ms(s, m) < PROBE_MS;
+    return m->result != PROBE_NONE && m->result != PROBE_FAILED && silence_ms(s, m) < PROBE_MS;
 }
 
 static bool is_ready(const struct selector *s, const struct selector_member *m)
@@ -46,6 +48,8 @@ size_t selector_drain_count(const struct selector *s, size_t member)
 {
     if (!drains(s, member))
         return 0;
+    if (s->members[member].result == PROBE_STOPPING)
+        return STOPPING_DRAIN_COUNT - min_size(s->members[s->selected].handshakes, STOPPING_DRAIN_COUNT);
     return is_ready(s, &s->members[member]) ? PACED_DRAIN_COUNT : URGENT_DRAIN_COUNT;
 }
 
@@ -77,13 +81,18 @@ void selector_lost(struct selector *s, size_t member)
 
 /* --- a step --- */
 
+static bool is_gone_soon(const struct selector_member *m)
+{
+    return !m->is_listed || m->result == PROBE_FAILED || m->result == PROBE_STOPPING;
+}
+
 static bool is_better(const struct selector *s, const struct selector_member *m)
 {
     const struct selector_member *selected = &s->members[s->selected];
 
     if (!is_ready(s, m))
         return false;
-    if (!selected->is_listed || selected->result == PROBE_FAILED || silence_ms(s, selected) >= SILENCE_MS)
+    if (is_gone_soon(selected) || silence_ms(s, selected) >= SILENCE_MS)
         return true;
     if (selected->result == PROBE_UNREADY)
         return min_u64(m->latest_ms, selected->latest_ms) >= max_u64(m->since_ms, selected->since_ms) + LEAD_MS;
@@ -121,11 +130,28 @@ static uint64_t probe_interval_ms(const struct selector *s)
     return s->selected == SELECTOR_OWN ? UNUSED_PROBE_MS : PROBE_MS;
 }
 
+/* Another member that is unready or silent gets a moment, because a transfer of the leadership looks the same. */
+static bool needs_delay(const struct selector *s, const struct selector_member *m)
+{
+    if (!m->has_undrained || (s->doubted_ms != 0 && s->now_ms >= s->doubted_ms + SILENCE_MS))
+        return false;
+    for (const struct selector_member *other = s->members; other < s->members + SELECTOR_MEMBERS_MAX; other++)
+        if (other != m && !is_gone_soon(other))
+            return true;
+    return false;
+}
+
 /* Returns the milliseconds until the member needs a step again. */
 static uint64_t plan_probe(const struct selector *s, struct selector_member *m, uint64_t interval_ms)
 {
-    m->must_probe = !m->is_asked && (m->result == PROBE_NONE || s->now_ms >= m->asked_ms + interval_ms);
+    const bool delays_stop = needs_delay(s, m);
+
+    if (m->result == PROBE_STOPPING)
+        interval_ms = min_u64(interval_ms, STOPPING_PROBE_MS);
+    m->must_probe = !m->is_asked && (m->result == PROBE_NONE || s->now_ms >= m->asked_ms + interval_ms ||
+                                     m->delays_stop != delays_stop);
     if (m->must_probe) {
+        m->delays_stop = delays_stop;
         m->is_asked = true;
         m->asked_ms = s->now_ms;
         m->unanswered_ms = m->unanswered_ms ?: s->now_ms;

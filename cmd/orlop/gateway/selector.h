@@ -5,10 +5,13 @@
  * that is not selected are drained: its probes ask it to send them a GOAWAY. A ready member is drained a few connections
  * at a time, because hundreds of handshakes and resumed watches at once would delay the client's requests.
  *
+ * So is a member that is about to stop. The probes ask it to wait until each connection has been drained, unless no other
+ * member can take them. That drain is faster, but it leaves room for the handshakes that are under way.
+ *
  * Invariants:
  *   1. Only a ready member becomes selected, unless there is none and the selected one has long been silent.
- *   2. A member that responds is left for a remote one only if that has been ready for LEAD_MS while it was not. All
- *      members lose and find a leader together, so an election moves nobody.
+ *   2. A member that responds, and does not stop, is left for a remote one only if that has been ready for LEAD_MS while
+ *      it was not. All members lose and find a leader together, so an election moves nobody.
  *   3. Connections are cut only if their member has not responded for SILENCE_MS, and the selected one is ready. A probe
  *      does not wait for the WAL, so slow writes cut nothing.
  *   4. Time in which the gateway did not run counts as at most one probe interval. */
@@ -25,12 +28,18 @@ enum probe_result {
     PROBE_NONE, /* there is no recent one */
     PROBE_READY,
     PROBE_UNREADY,
-    PROBE_FAILED, /* no member of this cluster has responded */
+    PROBE_STOPPING, /* it still serves */
+    PROBE_FAILED,   /* no member of this cluster has responded */
 };
 
 struct selector_member {
-    bool is_listed, has_connections; /* the caller sets them before a step */
-    bool must_probe, must_cut;       /* the step's orders */
+    /* The caller sets these before a step: */
+    bool is_listed, has_connections;
+    bool has_undrained; /* connections that no probe has named yet */
+    size_t handshakes;  /* under way */
+
+    bool must_probe, must_cut; /* the step's orders */
+    bool delays_stop;          /* as the newest probe says; see proto/clients.proto */
 
     bool is_asked; /* a probe is in flight */
     enum probe_result result;

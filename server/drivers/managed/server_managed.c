@@ -36,7 +36,7 @@ struct server_managed {
     struct peers *guest; /* dials without verifying; NULL until it is needed */
     struct runtime_timer *timer;
     atomic_bool stopped;
-    bool is_ending;
+    bool is_ending, will_stop;
     uint64_t restored_cluster_id, applied_generation;
     struct file_stamp stamps[2]; /* of the state, and of the directory, which shows a deleted file */
 
@@ -99,7 +99,7 @@ static struct keeper_facts facts(const struct server_managed *m)
     f.changes_roles = m->pending_roles > 0;
     f.cannot_store = node_cannot_store(n);
     f.has_one_copy = raft.witness.one_copy;
-    f.serves = !m->is_ending && node_is_ready(n) && node_has_leader(n) && !node_is_learner(n) &&
+    f.serves = !m->is_ending && !m->will_stop && node_is_ready(n) && node_has_leader(n) && !node_is_learner(n) &&
                cluster_info_member(f.cluster, f.member_id) != NULL;
     f.leads =
         f.serves && raft.role == RAFT_LEADER && node_term(n) == raft.term &&
@@ -585,6 +585,12 @@ struct server_managed *server_managed_new(const struct server_managed_options *o
     m->timer = runtime_timer_new(o->runtime, tick, m);
     runtime_timer_set(m->timer, now_ms(m));
     return m;
+}
+
+void server_managed_will_stop(struct server_managed *m)
+{
+    if (m != NULL)
+        m->will_stop = true;
 }
 
 void server_managed_stop(struct server_managed *m)

@@ -49,7 +49,8 @@ struct server_managed *server_managed_new(const struct server_managed_options *o
 bool server_managed_handle(struct server_managed *m, struct peer_request *r); /* false: it is not for this module */
 bool server_managed_may_join(const struct server_managed *m);
 const char *server_managed_url(const struct server_managed *m, size_t i); /* see keeper_url() */
-void server_managed_stop(struct server_managed *m);                       /* it starts no more work */
+void server_managed_will_stop(struct server_managed *m); /* no restart elsewhere may count on this member */
+void server_managed_stop(struct server_managed *m);      /* it starts no more work */
 void server_managed_free(struct server_managed *m);
 
 #endif

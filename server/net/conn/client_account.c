@@ -25,6 +25,7 @@ struct client_account {
     _Atomic int64_t counters[CLIENT_COUNTERS];
     _Atomic uint64_t client;                      /* the hash of the name */
     _Atomic uint64_t open_writes, settled_writes; /* both only grow */
+    _Atomic uint64_t delays_stop_until_ms;
     atomic_bool wants_example;
     atomic_uint refs;
     uint64_t id;
@@ -345,6 +346,22 @@ void client_account_drain_ports(const struct client_account *caller, const uint3
     }
     pthread_mutex_unlock(&caller->all->lock);
     u64_map_deinit(&named);
+}
+
+void client_account_delay_stop(struct client_account *a, uint64_t until_ms)
+{
+    a->delays_stop_until_ms = until_ms;
+}
+
+bool client_accounts_delay_stop(struct client_accounts *all, uint64_t now_ms)
+{
+    bool any = false;
+
+    pthread_mutex_lock(&all->lock);
+    for (struct list *it = all->open.next; it != &all->open && !any; it = it->next)
+        any = now_ms < account_of(it)->delays_stop_until_ms;
+    pthread_mutex_unlock(&all->lock);
+    return any;
 }
 
 void client_accounts_send_away(struct client_accounts *all, bool on)

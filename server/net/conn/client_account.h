@@ -96,6 +96,9 @@ bool client_account_holds_most(struct client_account *a, uint64_t now_ms, bool s
 size_t client_account_disconnect_others(const struct client_account *caller, const char *which);
 /* Drains the connections that come from the caller's host and one of these ports. */
 void client_account_drain_ports(const struct client_account *caller, const uint32_t *ports, size_t count);
+/* A gateway asks the member not to stop before that time. It replaces its earlier request, and ends with its connection. */
+void client_account_delay_stop(struct client_account *a, uint64_t until_ms);
+bool client_accounts_delay_stop(struct client_accounts *all, uint64_t now_ms); /* any such request holds */
 /* For when connections are short. Drains up to an eighth of them: the newest of those without a call or a recent request. */
 void client_accounts_drain_idle(struct client_accounts *all);
 /* While it is on, HTTP/2 connections are drained, and new ones are refused, so that gRPC clients use another member. HTTP/1

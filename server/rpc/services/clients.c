@@ -3,6 +3,8 @@
 #include "server/node/health/node_readiness.h"
 #include "server/rpc/rpc_private.h"
 
+enum { STOP_DELAY_MS = 3000 }; /* a gateway with connections probes twice a second, unless it lacks CPU time */
+
 void clients_disconnect(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     const Orloppb__DisconnectRequest *q =
@@ -25,6 +27,11 @@ static void list_members(const struct cluster_info *cluster, struct buf *out)
     buf_append_byte(out, 0);
 }
 
+void rpc_server_will_stop(struct rpc_server *s)
+{
+    s->will_stop = true;
+}
+
 void clients_probe(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     const Orloppb__ProbeRequest *q =
@@ -37,7 +44,11 @@ void clients_probe(struct grpc_call *call, struct rpc_server *s, struct bytes me
         return;
     if (q->n_drain_ports > 0)
         client_account_drain_ports(grpc_call_client(call), q->drain_ports, q->n_drain_ports);
-    if (node_readiness_fails_now(s->node, why))
+    client_account_delay_stop(grpc_call_client(call), q->delays_stop ? rpc_server_now_ms(s) + STOP_DELAY_MS : 0);
+    response.is_stopping = s->will_stop;
+    if (s->will_stop)
+        response.problem = strcpy(why, "orlop: this member is about to stop");
+    else if (node_readiness_fails_now(s->node, why))
         response.problem = why;
     if (s->o.managed_id != NULL)
         response.managed_id = (char *)(uintptr_t)s->o.managed_id;

@@ -2,21 +2,27 @@
 import json
 import os
 import re
+import select
 import shutil
+import signal
 import socket
+import ssl
 from pathlib import Path
 
-from testlib import (ETCDCTL, RELEASES, attempt, ended, expect, expect_equal, finish, free_port, released, spawn, started, test,
-                     until)
+from testlib import (ETCDCTL, ORLOP, PATIENCE, RELEASES, attempt, ended, expect, expect_equal, finish, free_port, released,
+                     spawn, started, test, until)
 from testlib.disks import HANGING_WAL, disk_with_a_switch
 from testlib.host import TEMPORARY_FILES, Host, cluster, form_cluster
+from testlib.http2 import ACK, GOAWAY, PREFACE, SETTINGS, frame
+
+WAITS, OVERDUE = "waiting for gateways", "have not moved all their connections"
 
 
 class Gateway:
-    def __init__(self, host):
+    def __init__(self, host, program=ORLOP):
         self.port = free_port()
         address = f"127.0.0.1:{self.port}"
-        self.server = started(["gateway", "start", f"--managed-dir={host.files}", f"--listen-addr={address}"])
+        self.server = started(["gateway", "start", f"--managed-dir={host.files}", f"--listen-addr={address}"], program=program)
         self.client = [ETCDCTL, f"--endpoints=https://{address}", f"--cacert={host.files}/client-ca.crt", f"--cert={host.files}/k3s.crt",
                        f"--key={host.files}/k3s.key", "--dial-timeout=1m", "--command-timeout=1m"]
 
@@ -57,6 +63,60 @@ def a_watch_leaves_a_stopped_or_frozen_member_for_one_that_joined_later_and_retu
         until(lambda: watch.member_after_put(b) != own, "the watch to leave")
         recover()
         until(lambda: watch.member_after_put(b) == own, "the watch to return")
+
+
+def open_connections(gateway: Gateway, host: Host, count: int) -> list[ssl.SSLSocket]:
+    """Idle ones, as an API server has for its CRDs. They have read all that the member has sent."""
+    context = ssl.create_default_context(cafile=host.files / "client-ca.crt")
+    context.load_cert_chain(host.files / "k3s.crt", host.files / "k3s.key")
+    context.set_alpn_protocols(["h2"])
+    connections = []
+    for _ in range(count):
+        connection, received = context.wrap_socket(socket.create_connection(("127.0.0.1", gateway.port), PATIENCE),
+                                                   server_hostname="127.0.0.1"), b""
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0))
+        while frame(SETTINGS, ACK, 0) not in received:
+            received += connection.recv(4096)
+        connections.append(connection)
+    return connections
+
+
+@test
+def a_stopping_member_hands_its_connections_over_a_few_at_a_time() -> None:
+    a, b, _ = cluster(3)
+    a.lead()
+    gateway, own = Gateway(a), id_of(a)
+    watch, connections = Watch(gateway), open_connections(gateway, a, 400)
+    expect_equal(watch.member_after_put(a), own, "the first member")
+    a.server.process.terminate()
+    first = select.select(connections, [], [], PATIENCE)[0]
+    expect(0 < len(first) < len(connections) / 2, f"{len(first)} connections were sent away at once")
+    expect(a.runs() and id_of(a) == own, "the member does not serve meanwhile")
+    expect(all(connection.recv(4096)[3] == GOAWAY for connection in connections), "a connection was closed without a GOAWAY")
+    expect_equal(a.server.wait_exit(), -signal.SIGTERM, "the exit status")
+    expect(WAITS in a.server.text() and OVERDUE not in a.server.text(), a.server.text()[-1000:])
+    expect(watch.member_after_put(b) != own, "a stopped member has sent an event")
+
+
+@test
+def servers_that_stop_together_do_not_wait_for_each_other() -> None:
+    hosts = cluster(3)
+    connections = [open_connections(Gateway(host), host, 20) for host in hosts]
+    for host in hosts:
+        host.server.process.terminate()
+    for host, own in zip(hosts, connections, strict=True):
+        expect_equal(host.server.wait_exit(), -signal.SIGTERM, "the exit status")
+        expect(OVERDUE not in host.server.text() and "closed etcd server" in host.server.text(), host.server.text()[-1000:])
+        expect(all(connection.recv(4096)[3] == GOAWAY for connection in own), "a connection was closed without a GOAWAY")
+
+
+@test
+def a_member_does_not_wait_for_the_gateway_of_the_last_release() -> None:
+    a, b, _ = cluster(3)
+    watch, own = Watch(Gateway(a, f"{released(RELEASES[-1])}/orlop")), id_of(a)
+    watch.member_after_put(a)
+    a.stop()
+    expect(watch.member_after_put(b) != own and WAITS not in a.server.text(), a.server.text()[-1000:])
 
 
 @test

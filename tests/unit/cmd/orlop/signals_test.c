@@ -109,6 +109,32 @@ static void while_the_disk_hangs(void)
     hang(NULL);
 }
 
+static void while_the_stop_is_delayed_for_ever(void)
+{
+    struct signals *e = begin();
+
+    signals_set_limit(e, (struct signals_limit){.ms = 200, .delay_ms_max = 200});
+    signals_hold(e);
+    kill(getpid(), SIGTERM);
+    while (signals_delay_limit(e))
+        usleep(1000);
+    _exit(WRONG);
+}
+
+static void twice(void)
+{
+    struct signals *e = begin();
+
+    signals_hold(e);
+    kill(getpid(), SIGTERM);
+    wait_for_signal(e);
+    if (!signals_delay_limit(e))
+        _exit(WRONG);
+    kill(getpid(), SIGTERM);
+    UNTIL(!signals_delay_limit(e));
+    _exit(DONE);
+}
+
 static int status_of(void (*life)(void))
 {
     int status = 0;
@@ -127,9 +153,14 @@ static const struct {
     void (*life)(void);
     bool at_once;
 } cases[] = {
-    {"before anybody waits", before_anybody_waits, true}, {"while it starts", while_it_starts, true},
-    {"between two lives", between_two_lives, false},      {"in the second life", in_the_second_life, true},
-    {"while it serves", while_it_serves, false},          {"while the disk hangs", while_the_disk_hangs, true},
+    {"before anybody waits", before_anybody_waits, true},
+    {"while it starts", while_it_starts, true},
+    {"between two lives", between_two_lives, false},
+    {"in the second life", in_the_second_life, true},
+    {"while it serves", while_it_serves, false},
+    {"while the disk hangs", while_the_disk_hangs, true},
+    {"while the stop is delayed", while_the_stop_is_delayed_for_ever, true},
+    {"twice", twice, false},
 };
 
 Test(signals, no_signal_is_lost)

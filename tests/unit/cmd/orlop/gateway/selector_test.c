@@ -25,7 +25,7 @@ static void step(void)
     cr_assert(selector.selected == before || !selector_holds(&selector));
     for (size_t i = 0; i < MEMBERS; i++) {
         struct selector_member *m = &selector.members[i];
-        const bool responds = members[i].answer == PROBE_READY || members[i].answer == PROBE_UNREADY;
+        const bool responds = members[i].answer != PROBE_NONE && members[i].answer != PROBE_FAILED;
 
         members[i].probes += m->must_probe;
         cuts += m->must_cut;
@@ -120,6 +120,67 @@ Test(selector, connections_leave_a_faulty_member_at_once_and_a_ready_one_a_few_a
     cr_expect_eq(selector_drain_count(&selector, 1), 16);
     selector_lost(&selector, 1);
     cr_expect_geq(selector_drain_count(&selector, 1), 1000);
+}
+
+/* The own member has connections, and begins to stop. */
+static void stop_own(enum probe_result second, enum probe_result third)
+{
+    selector.members[OWN].has_undrained = true;
+    run(500);
+    cr_assert(selector.members[OWN].delays_stop);
+    answer(PROBE_STOPPING, second, third);
+    while (selector.members[OWN].result != PROBE_STOPPING)
+        run(STEP_MS);
+    run(2 * STEP_MS);
+}
+
+Test(selector, a_stopping_member_waits_while_its_connections_leave_a_few_at_a_time)
+{
+    stop_own(PROBE_FAILED, PROBE_READY);
+    cr_expect(selector.selected == 2 && cuts == 0);
+    cr_expect_eq(selector_drain_count(&selector, OWN), 8);
+    selector.members[2].handshakes = 5;
+    cr_expect_eq(selector_drain_count(&selector, OWN), 3);
+    selector.members[2].handshakes = 500;
+    cr_expect_eq(selector_drain_count(&selector, OWN), 0);
+    members[OWN].probes = 0;
+    run(5000);
+    cr_expect(selector.members[OWN].delays_stop && members[OWN].probes >= 45 && members[OWN].probes <= 50);
+    selector.members[OWN].has_undrained = false;
+    run(100 + STEP_MS);
+    cr_expect_not(selector.members[OWN].delays_stop);
+}
+
+Test(selector, a_stopping_member_does_not_wait_if_no_other_is_ready)
+{
+    static const struct {
+        const char *name;
+        enum probe_result second, third;
+        uint64_t ms;
+    } rows[] = {
+        {"all stop", PROBE_STOPPING, PROBE_STOPPING, 0},
+        {"the others are down", PROBE_FAILED, PROBE_FAILED, 0},
+        {"no leader", PROBE_UNREADY, PROBE_STOPPING, 1600},
+        {"the others are silent", PROBE_NONE, PROBE_NONE, 1600},
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        start();
+        moves = 0;
+        stop_own(rows[i].second, rows[i].third);
+        cr_expect_eq(selector.members[OWN].delays_stop, rows[i].ms > 0, "%s", rows[i].name);
+        run(rows[i].ms);
+        cr_expect(!selector.members[OWN].delays_stop && moves == 0 && !selector_holds(&selector), "%s", rows[i].name);
+    }
+}
+
+Test(selector, the_only_member_and_one_without_connections_are_not_asked_to_wait)
+{
+    cr_expect_not(selector.members[OWN].delays_stop);
+    selector.members[OWN].has_undrained = true;
+    selector.members[1].is_listed = selector.members[2].is_listed = false;
+    run(1000);
+    cr_expect_not(selector.members[OWN].delays_stop);
 }
 
 Test(selector, nothing_is_cut_while_no_other_member_is_ready)
