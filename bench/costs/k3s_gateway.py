@@ -2,6 +2,7 @@
 import contextlib
 import http.client
 import json
+import os
 import statistics
 import time
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 from failures.availability import TIMEOUT_S, cell, observe, restart_member
 from lib.k3s_site import GATEWAY, Site, cpu_seconds, process_of, rss_mib
 from lib.report import table
-from lib.servers import LOADGEN, median
+from lib.servers import LOADGEN, median, say
 from sizing.crds import DEFINITIONS, definition
 from testlib import cleanups, run, until
 from testlib.api_load import ApiLoad
@@ -59,6 +60,12 @@ def restart_and_return(site: Site) -> None:
     time.sleep(CRDS / 32)
 
 
+def restarts(site: Site, load: ApiLoad, rounds: int) -> list[list[float | str]]:
+    runs = [observe(site, load, restart_and_return) for _ in range(rounds)]
+    say(f"  restarts: {runs}")
+    return [[f"this host's member restarts, with {CRDS} CRDs", cell(runs)]]
+
+
 def k3s_gateway(rounds: int) -> list[str]:
     with cleanups():
         site = Site(3)
@@ -67,6 +74,16 @@ def k3s_gateway(rounds: int) -> list[str]:
         rows = idle_cost(gateway, "without CRDs") + hop(site, rounds)
         add_crds(load)
         rows += idle_cost(gateway, f"with {CRDS} CRDs")
-        restarts = [observe(site, load, restart_and_return) for _ in range(rounds)]
-        rows += [[f"this host's member restarts, with {CRDS} CRDs", cell(restarts)]]
+        rows += restarts(site, load, rounds)
     return table(["the gateway", ""], rows)
+
+
+def crd_restart(rounds: int, other: str | None) -> list[str]:
+    """Only the last row. `other` is an orlop program, with its tools beside it."""
+    with cleanups():
+        site = Site(3, other and os.path.dirname(other))
+        site.start_kubernetes()
+        load = ApiLoad(site.own, TIMEOUT_S)
+        add_crds(load)
+        time.sleep(IDLE_S)  # the controllers begin to watch them
+        return table(["the gateway", other or ""], restarts(site, load, rounds))

@@ -135,9 +135,10 @@ def loaded(o: argparse.Namespace, kind: str, program: str) -> Iterator[tuple[Sit
 
 def steady(o: argparse.Namespace) -> list[str]:
     others = {WITHOUT_RULE: ORLOP} if o.quota_rule else {"etcd": PROGRAMS["etcd"], LAST_RELEASE: o.other or release_program()}
-    programs = others | {"orlop": ORLOP} | ({} if o.quota_rule else {THREE_THREADS: ORLOP})
+    is_brief = o.quota_rule or o.only_rates
+    programs = others | {"orlop": ORLOP} | ({} if is_brief else {THREE_THREADS: ORLOP})
     rates = {kind: list(o.rates) for kind in programs} | {THREE_THREADS: [o.rates[len(o.rates) // 2]]}
-    for kind in () if o.quota_rule else ("etcd", "orlop"):
+    for kind in () if is_brief else ("etcd", "orlop"):
         rates[kind].append(HIGHEST)
     found = {(rate, kind): list[dict[str, float]]() for rate in [*o.rates, HIGHEST] for kind in programs if rate in rates[kind]}
     for _ in range(o.rounds):

@@ -6,6 +6,7 @@
  * From there on, three API servers each have one connection for each resource. On it they send their third of the
  * updates, and watch the resource. RATE 1 is 500 pod and 10,000 lease updates a second.
  * With `steady`, one API server for each URL updates and watches 20,000 objects of 4 KiB, and RATE 1 is 1,000 a second.
+ * It spreads the updates over 150 connections, of which all but one watch a quiet resource.
  *
  * Each line of input is a command, and its end ends the program:
  *   window       prints the figures since the last window as JSON
@@ -29,6 +30,7 @@
 enum {
     API_SERVERS = 3,
     STEADY_OBJECTS = 20000,
+    STEADY_CONNECTIONS = 150, /* an API server has one for each resource */
     FILLED_VERSIONS = 2,
     SLOTS = 1000, /* writes in flight on one connection */
     FILL_SLOTS = 16,
@@ -64,6 +66,8 @@ struct source { /* one API server's connection for one resource */
     struct load *l;
     const struct resource *resource;
     struct client *connection;
+    struct client *others[STEADY_CONNECTIONS - 1]; /* only with `steady` */
+    uint32_t other_count;
     uint32_t api_server, url, objects, running;
     uint64_t begun, begun_before, listed_bytes, paused_until_ms;
     struct write writes[SLOTS], *idle, *failed;
@@ -94,10 +98,11 @@ struct load {
     int64_t revision;
 };
 
-static void start(struct source *s, const struct client_call_options *o, const ProtobufCMessage *request, bool last)
+static void start(struct load *l, struct client *connection, const struct client_call_options *o,
+                  const ProtobufCMessage *request, bool last)
 {
-    client_call_send(client_call_start(s->connection, o), pb_encode_arena(request, &s->l->arena), last);
-    arena_reset(&s->l->arena);
+    client_call_send(client_call_start(connection, o), pb_encode_arena(request, &l->arena), last);
+    arena_reset(&l->arena);
 }
 
 static bool succeeded(struct source *s, const struct client_status *status, const char *what)
@@ -157,6 +162,7 @@ static void on_write_closed(void *ctx, struct client_call *call, const struct cl
 static void send_write(struct source *s, struct write *w)
 {
     struct load *l = s->l;
+    const uint32_t way = w->object % (s->other_count + 1);
     struct call_update u;
     uint8_t value[VALUE_BYTES_MAX];
     char key[KEY_BYTES_MAX];
@@ -167,7 +173,7 @@ static void send_write(struct source *s, struct write *w)
     u.put.value = values_next(&l->pools[prng_below(&l->random, POOLS)], s->resource->bytes, &l->random);
     u.put.value.data = memcpy(value, u.put.value.data, u.put.value.len);
     be64_encode(value, w->due_ns);
-    start(s,
+    start(l, way == 0 ? s->connection : s->others[way - 1],
           &(struct client_call_options){
               .path = "/etcdserverpb.KV/Txn", .message = on_written, .closed = on_write_closed, .ctx = w},
           &u.txn.base, true);
@@ -253,10 +259,38 @@ static void watch(struct source *s)
     q.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     q.create_request = &create;
     s->watching = true;
-    start(s,
+    start(s->l, s->connection,
           &(struct client_call_options){
               .path = "/etcdserverpb.Watch/Watch", .message = on_events, .closed = on_watch_closed, .ctx = s},
           &q.base, false);
+}
+
+static void on_quiet_watch_closed(void *ctx, struct client_call *call, const struct client_status *status)
+{
+    (void)ctx, (void)call, (void)status;
+    die("watch", "that of a quiet resource has ended");
+}
+
+static void connect_quiet_resource(struct source *s)
+{
+    const struct client_call_options call = {
+        .path = "/etcdserverpb.Watch/Watch", .message = on_events, .closed = on_quiet_watch_closed, .ctx = s};
+    Etcdserverpb__WatchRequest q = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    struct client_options o = s->l->options;
+    char report[256], prefix[KEY_BYTES_MAX], end[KEY_BYTES_MAX];
+
+    o.url = s->l->urls[s->api_server];
+    if (client_connect(s->l->loop, &o, report, sizeof report, &s->others[s->other_count]) != OK)
+        die(o.url, report);
+    snprintf(prefix, sizeof prefix, "/registry/quiet%u/", s->other_count);
+    snprintf(end, sizeof end, "/registry/quiet%u0", s->other_count);
+    create.key = binary(prefix);
+    create.range_end = binary(end);
+    create.progress_notify = true;
+    q.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    q.create_request = &create;
+    start(s->l, s->others[s->other_count++], &call, &q.base, false);
 }
 
 static void on_objects(void *ctx, struct client_call *call, struct bytes message)
@@ -287,7 +321,7 @@ static void list(struct source *s)
     q.range_end = binary(s->resource->end);
     s->listed_bytes = 0;
     s->l->lists++;
-    start(s, &o, &q.base, true);
+    start(s->l, s->connection, &o, &q.base, true);
 }
 
 /* --- the run ------------------------------------------------------------------------------------------- */
@@ -443,6 +477,8 @@ static void add_sources(struct load *l, const struct resource *r, uint32_t nodes
                              .versions = mem_zalloc(objects * sizeof *s->versions)};
         for (struct write *w = s->writes; w < s->writes + SLOTS; s->idle = w++)
             *w = (struct write){.source = s, .next = s->idle};
+        while (r == &steady && s->other_count < ARRAY_LEN(s->others))
+            connect_quiet_resource(s);
     }
 }
 

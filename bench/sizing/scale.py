@@ -26,11 +26,12 @@ NODES, WRITES_PER_DAY, GB, MIB = 100000, 10500 * 86400, 1e9, 1 << 20
 FILLED_BYTES_PER_NODE = 2 * (10 * 15000 + 420)
 SAMPLE_S, PROGRESS_S, PATIENCE_S = 5, 10, 1800
 LOGICAL, REVISION = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_current_revision"
+SYNCS = "etcd_disk_wal_fsync_duration_seconds"
 COLUMNS = ["seconds", "writes/s", "write p50 (ms)", "write p99 (ms)", "slowest write (ms)", "longest gap (ms)", "event p99 (ms)",
-           "CPU per write (µs)", "peak RSS (MiB)", "logical size (GB)", "disk (GB)"]
+           "CPU per write (µs)", "peak RSS (MiB)", "logical size (GB)", "disk (GB)", "mean sync (ms)"]
 THREADS = ["orlop", "stage", "rocksdb:high", "rocksdb:low"]
 SERIES = ["second", "writes/s", "p50 (ms)", "p99 (ms)", "slowest (ms)", "cores", "event loop", "storage thread", "flushes",
-          "RocksDB compactions", "level-0 files", "pressure (%)", "disk (GB)"]
+          "RocksDB compactions", "level-0 files", "pressure (%)", "disk (GB)", "mean sync (ms)"]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -58,10 +59,14 @@ def allocated_bytes(directory: str) -> int:
     return 512 * sum(blocks.values())
 
 
+def mean_ms(syncs: Counter[str]) -> float:
+    return syncs["us"] / max(1, syncs["count"]) / 1000
+
+
 class TlsMember(Server):
     """A member with mutual TLS for clients and peers."""
 
-    def __init__(self, kind: str, directory: str, files: list[str], link: Link | None) -> None:
+    def __init__(self, kind: str, directory: str, files: list[str], link: Link | None, env: dict[str, str]) -> None:
         ca, cert, key = files
         trust = ssl.create_default_context(cafile=ca)
         trust.load_cert_chain(cert, key)
@@ -70,14 +75,15 @@ class TlsMember(Server):
         port = free_port()
         self.name, self.peer = os.path.basename(directory), f"https://127.0.0.1:{link.proxy(port) if link else port}"
         self.data, self.spent_us, self.files = os.path.join(directory, "data"), 0.0, files
+        self.env, self.syncs = os.environ | env, Counter[str]()
         self.flags = [f"--listen-peer-urls=https://127.0.0.1:{port}", f"--quota-backend-bytes={64 << 30}",
                       *(f"--{side}{flag}" for side in ("", "peer-")
                         for flag in (f"trusted-ca-file={ca}", f"cert-file={cert}", f"key-file={key}", "client-cert-auth")),
                       *(["--memory-budget=2GiB"] if kind != "etcd" else [])]
 
     def launch(self) -> None:
-        self.process = subprocess.Popen(self.command(), stderr=None if self.kind != "etcd" else subprocess.DEVNULL)
-        self.pid = self.process.pid
+        self.process = subprocess.Popen(self.command(), stderr=None if self.kind != "etcd" else subprocess.DEVNULL, env=self.env)
+        self.pid, self.syncs = self.process.pid, Counter()
 
     def end(self, how: signal.Signals) -> None:
         self.spent_us += self.cpu_us()
@@ -92,6 +98,12 @@ class TlsMember(Server):
         with contextlib.suppress(OSError), urllib.request.urlopen(f"{self.url}/metrics", context=self.tls, timeout=10) as page:
             return sum(float(line.split()[-1]) for line in page.read().decode().splitlines() if line.startswith((name + " ", name + "{")))
         return 0
+
+    def new_syncs(self) -> Counter[str]:
+        """The number and the time of the WAL's syncs since the last call."""
+        before = self.syncs
+        self.syncs = before | Counter(count=int(self.metric(f"{SYNCS}_count")), us=int(1e6 * self.metric(f"{SYNCS}_sum")))
+        return self.syncs - before
 
     def threads(self) -> tuple[Counter[str], Counter[str]]:
         """CPU time in microseconds, and written bytes, by the name of the thread. Only the main thread counts as "orlop"."""
@@ -113,18 +125,18 @@ class TlsMember(Server):
 
 
 class Scale:
-    def __init__(self, o: argparse.Namespace, directory: str, stack: contextlib.ExitStack) -> None:
+    def __init__(self, o: argparse.Namespace, directory: str, stack: contextlib.ExitStack, env: dict[str, str] | None = None) -> None:
         self.o, self.directory, self.link = o, directory, Link() if o.link else None
         self.rate, files = o.rate or o.scale, certificates(directory)
         if o.server == "release":
             PROGRAMS["release"] = o.other or release_program()
-        self.members = [TlsMember(o.server, os.path.join(directory, f"m{i + 1}"), files, self.link) for i in range(o.members)]
+        self.members = [TlsMember(o.server, os.path.join(directory, f"m{i + 1}"), files, self.link, env or {}) for i in range(o.members)]
         self.rows: list[list[float | str]] = []
         self.notes: list[str] = []
         self.logical = self.disk = self.memory = self.cpu_us = self.sampled = self.revision = 0.0
         self.period_began = self.load_began = math.inf
         self.window: dict[str, float] = {}
-        self.thread_us = Counter[str]()
+        self.thread_us, self.syncs = Counter[str](), Counter[str]()
         self.uploaded: dict[str, int] = {}
         self.compaction: subprocess.Popen[bytes] | None = None
         self.compaction_seconds: list[float] = []
@@ -154,14 +166,15 @@ class Scale:
 
     def print_window(self, m: TlsMember) -> None:
         before, self.thread_us = self.thread_us, m.threads()[0] + Counter(all=int(m.cpu_us()), clock=time.monotonic_ns() // 1000)
-        spent = self.thread_us - before
+        spent, syncs = self.thread_us - before, m.new_syncs()
+        self.syncs += syncs
         f = self.window = self.ask_load("window")
         if f["seconds"] >= 1:
             cores = [round(spent[name] / spent["clock"], 2) for name in ("all", *THREADS)]
             say("    " + " | ".join(map(figure, [
                 round(self.sampled - self.load_began), f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"],
                 f["write_max_ms"], *cores, m.metric("orlop_level0_files"), m.metric("orlop_upkeep_pressure_percent"),
-                allocated_bytes(m.data) / GB])))
+                allocated_bytes(m.data) / GB, mean_ms(syncs)])))
 
     def until(self, what: str, done: Callable[[], object]) -> float:
         """Returns the seconds that it took."""
@@ -204,13 +217,15 @@ class Scale:
         """Returns the figures of the one before."""
         self.cpu_us = sum(m.spent_us + m.cpu_us() for m in self.members)
         self.logical = self.disk = self.memory = 0
+        self.members[0].new_syncs()
+        self.syncs = Counter()
         for m in self.members:
             m.forget_high()
         return self.ask_load(f"phase {self.rate}")
 
     def end_phase(self, name: str) -> dict[str, float]:
         self.sample()
-        peaks, cpu_us = [self.memory / MIB, self.logical / GB, self.disk / GB], self.cpu_us
+        peaks, cpu_us = [self.memory / MIB, self.logical / GB, self.disk / GB, mean_ms(self.syncs)], self.cpu_us
         f = self.begin_phase()
         self.rows.append([name, f["seconds"], f["writes"] / f["seconds"], f["write_p50_ms"], f["write_p99_ms"], f["write_max_ms"],
                           f["gap_ms"], f["event_p99_ms"], (self.cpu_us - cpu_us) / max(1, f["writes"]), *peaks])
@@ -358,4 +373,4 @@ def scale(o: argparse.Namespace) -> list[str]:
         s = Scale(o, directory, stack)
         s.run()
     return [*table([f"{o.members} x {o.server}, {NODES * o.scale:,.0f} nodes", *COLUMNS], s.rows),
-            "", *s.notes, "", "CPU time is that of all members. Memory and sizes are the peaks of any one."]
+            "", *s.notes, "", "CPU time is that of all members. Memory and sizes are the peaks of any one, and syncs are the first one's."]
