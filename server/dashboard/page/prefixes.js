@@ -8,6 +8,7 @@ import { withCode } from "/dashboard/health.js";
 const ROWS = 15;
 const RATE_S_MIN = 4; // the member's time comes in whole seconds
 const FILLED = 0.5, FILLED_BYTES_WITHOUT_QUOTA = 1e9; // history matters from here on
+const ESTIMATE_ERROR = 0.02; // of the database's size
 const ORDERS = [["bytes", "Largest"], ["busy", "Busiest"]];
 let order = "bytes";
 
@@ -38,17 +39,24 @@ function historyWarning(s) {
 
 const sum = (all, name) => all.reduce((total, p) => total + (p[name] ?? 0), 0);
 
+const countedHistory = (s) => sum([...s.usage.prefixes, s.usage.others], "history_bytes");
+
 /** The member takes a few seconds to notice a compaction. A busy prefix among the others has no known size. */
 function withHistory(s) {
-  const { prefixes: own, others, busy_others: busy } = s.usage, part = Math.min(1, historyBytes(s) / Math.max(1, sum([...own, others], "history_bytes")));
+  const { prefixes: own, busy_others: busy } = s.usage, part = Math.min(1, historyBytes(s) / Math.max(1, countedHistory(s)));
   return [...own, ...busy].map((p) => ({ ...p, history: Math.round(part * p.history_bytes) })).map((p) => ({ ...p, total: (p.bytes ?? 0) + p.history }));
 }
 
-/** It also has the history from before the member's start. */
 function rest(s, shown) {
   const all = [...s.usage.prefixes, s.usage.others], left = (name) => sum(all, name) - sum(shown, name);
-  const history = Math.max(0, historyBytes(s) - sum(shown, "history"));
+  const history = Math.max(0, Math.min(historyBytes(s), countedHistory(s)) - sum(shown, "history"));
   return left("keys") > 0 ? [["all others", size(left("bytes") + history), size(history), count(left("keys")), "", ""]] : [];
+}
+
+/** The history from before the member's start, whose prefixes it does not know. */
+function olderHistory(s) {
+  const bytes = historyBytes(s) - countedHistory(s);
+  return bytes > ESTIMATE_ERROR * s.db_bytes ? bytes : 0;
 }
 
 export function prefixes(s, redraw) {
@@ -57,7 +65,7 @@ export function prefixes(s, redraw) {
   if (s.usage === undefined) return table({ ...about, empty: "Prefixes are shown only to users who may read every key." });
   if (!s.usage.counted) return table({ ...about, empty: "The member is counting its keys. This takes a moment after a start." });
   const all = withHistory(s).filter((p) => p.keys > 0 || p.writes > 0 || p.reads > 0), speed = prefixRates(s, all);
-  const busy = (p) => speed(p).writes + speed(p).reads, largest = Math.max(1, ...all.map((p) => p.total));
+  const busy = (p) => speed(p).writes + speed(p).reads, older = olderHistory(s), largest = Math.max(1, older, ...all.map((p) => p.total));
   const shown = all.toSorted((a, b) => (order === "busy" && busy(b) - busy(a)) || b.total - a.total).slice(0, ROWS);
   const rows = shown.map((p) => {
     const prefix = fromBase64(p.prefix), known = (text) => (p.keys === undefined ? "–" : text());
@@ -65,7 +73,8 @@ export function prefixes(s, redraw) {
       [meter(p.total / largest, 1), el("span", { class: "size" }, p.keys === undefined && "≥ ", size(p.total))], size(p.history), known(() => count(p.keys)),
       rate(speed(p).writes), known(() => rate(speed(p).reads))];
   });
-  return table({ ...about, rows: [...rows, ...rest(s, shown)], empty: "There are no keys yet.",
+  const olderRow = older > 0 ? [["older history", [meter(older / largest, 1), el("span", { class: "size" }, size(older))], size(older), "", "", ""]] : [];
+  return table({ ...about, rows: [...rows, ...rest(s, shown), ...olderRow], empty: "There are no keys yet.",
     control: choice("order", "Order", ORDERS, order, (value) => { order = value; redraw(); }),
     note: `History is estimated from the writes since ${s.name} started.${s.members.length > 1 ? " Reads are those that it served." : ""}`,
     columns: [["Prefix"], ["Size", "number scale"], ["Of that history", "number"], ["Keys", "number"], ["Writes/s", "number"], ["Reads/s", "number"]], stacks: true });

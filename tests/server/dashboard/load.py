@@ -31,6 +31,22 @@ def a_rewritten_key_ranks_first_and_its_writer_stays_listed():
 
 
 @test
+def history_from_before_a_restart_has_its_own_row():
+    member = Member("--usage-prefix-depth=1")
+    page = with_page(member)
+    put_all(member.start(), ((f"p{i}/k", "v" * 100) for i in range(20)))
+    for _ in range(30):
+        revision = member.put("app/large", "v" * 800000)
+    member.restart()
+    browser = open_browser(page)
+    wait_text(browser, f"{PREFIXES} tbody tr:last-child", "older history23.2 MB23.2 MB")
+    expect_equal(texts(browser, f"{PREFIXES} [data-key='all others'] [data-label='Of that history']"), ["0 B"], "the history of the others")
+    picture(browser, "older-history")
+    member.ctl("compaction", revision, "--physical")
+    wait_text(browser, f"{PREFIXES} tbody tr:last-child", "all others")
+
+
+@test
 def a_small_store_gets_no_warning_and_its_growth_is_visible():
     member = Member("--usage-prefix-depth=1")
     page = with_page(member)
