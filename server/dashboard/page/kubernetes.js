@@ -68,6 +68,9 @@ export function kubernetesObject(value) {
 /** Kubernetes keeps its Secrets there, whatever its own prefix is. */
 export const isSecret = (key) => /^\/[^/]+\/secrets\//.test(show(key));
 
+/** A Lease or an Event, which the changes view leaves out (cmd/orlopctl/extra/routine.h). */
+export const isRoutine = (key) => /\/((master|peerserver)?leases|events)\//.test(show(key));
+
 /** "v1 Pod default/web-1" */
 export function kubernetesTitle({ apiVersion = "", kind = "", metadata: { namespace, name = "" } }) {
   return show(new TextEncoder().encode(`${apiVersion} ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}`.trim()));

@@ -2,11 +2,11 @@
 
 import { link } from "/dashboard/address.js";
 import { Refused, WITHOUT_VALUE, leaseOf, range } from "/dashboard/api.js";
-import { decode, fromBase64, showBinary, showInvisible } from "/dashboard/bytes.js";
+import { decode, fromBase64, show, showBinary, showInvisible } from "/dashboard/bytes.js";
 import { compare, unfold } from "/dashboard/diff.js";
 import { count, el, size } from "/dashboard/dom.js";
 import { withCode } from "/dashboard/health.js";
-import { isSecret, kubernetesObject, kubernetesTitle } from "/dashboard/kubernetes.js";
+import { isRoutine, isSecret, kubernetesObject, kubernetesTitle } from "/dashboard/kubernetes.js";
 
 const VERSIONS = 20, SHOWN_LENGTH_MAX = 200000, CONTEXT = 3;
 const values = new WeakMap(), differences = new WeakMap(); // by version, because every refresh draws it again
@@ -40,11 +40,11 @@ function difference(before, after) {
   return shown.reduce((sum, l) => sum + l.text.length, 0) > 2 * SHOWN_LENGTH_MAX ? null : shown;
 }
 
-/** For a change that this view cannot show. */
+/** For a change that this view cannot show. With the key, `diff` also shows a change of a Lease or of the status alone. */
 function elsewhere(s, why, before, after) {
-  const way = s.managed ? ["Under ", withCode("`orlopctl dashboard`"), ", ", link("changes", fromBase64(after.key), "Changes"), " shows what differs."]
-    : withCode(`\`orlopctl diff ${before.mod_revision} ${after.mod_revision}\` shows what differs.`);
-  return el("p", { class: "empty" }, why, " ", way);
+  const key = fromBase64(after.key), operand = /^[\w/][\w./:@-]*$/.test(show(key)) ? ` ${show(key)}` : "";
+  return el("p", { class: "empty" }, why, " ", withCode(`\`orlopctl diff ${before.mod_revision} ${after.mod_revision}${operand}\` shows what differs.`),
+    s.managed && !isRoutine(key) && [" Under ", withCode("`orlopctl dashboard`"), ", ", link("changes", key, "Changes"), " lists its recent changes, except those of its status."]);
 }
 
 function changes(s, before, after) {

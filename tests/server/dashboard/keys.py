@@ -57,5 +57,5 @@ def a_secrets_annotations_are_masked_and_diff_is_named_for_the_rest():
         meta = field(1, b"db") + field(12, field(1, b"any.example/copy") + field(2, password))
         member.put("/a/b/secrets/shop/db", b"k8s\0" + field(1, field(1, b"v1") + field(2, b"Secret")) + field(2, field(1, meta)))
     browser = open_browser(f"{page}/#/key//a/b/secrets/shop/db")
-    wait_text(browser, "[aria-labelledby=history]", "orlopctl diff 2 3 shows what differs")
+    wait_text(browser, "[aria-labelledby=history]", "orlopctl diff 2 3 /a/b/secrets/shop/db shows what differs")
     expect("any.example/copy" in text(browser) and "hush" not in text(browser), text(browser))
