@@ -1,10 +1,13 @@
 /* `orloputl backup log`: the changes of the keys in a backup, with their previous values. */
 #include <inttypes.h>
+#include <stdarg.h>
 
+#include "base/encoding/text.h"
 #include "base/json/write.h"
 #include "base/os/clock.h"
 #include "cmd/orloputl/reading.h"
 #include "server/apply/request.h"
+#include "server/auth/auth_store.h"
 #include "server/backup/copy.h"
 #include "server/backup/interval.h"
 #include "server/backup/origin.h"
@@ -42,6 +45,21 @@ static void tell_progress(struct search *s, bool is_due)
     s->told_ms = clock_monotonic_ms();
     if (reading_send(&s->r, (Orloputl__Result){.has_reached_unix_ms = true, .reached_unix_ms = s->mark_ms}) == OK)
         fflush(s->r.out);
+}
+
+/* Says what the backup lacks of the period. A reader that has gone is noticed at the next result. */
+__attribute__((format(printf, 2, 3))) static void tell_lack(struct search *s, const char *format, ...)
+{
+    va_list args;
+    char *text;
+
+    va_start(args, format);
+    text = text_vprintf(&s->r.u->task.arena, format, args);
+    va_end(args);
+    if (s->period.sends_notes)
+        (void)reading_send(&s->r, (Orloputl__Result){.period_note = text});
+    else
+        fprintf(stderr, "%s\n", text);
 }
 
 static bool is_wanted_key(const struct reading *r, struct bytes key)
@@ -199,8 +217,10 @@ static err_t write_changes(void *ctx, const struct raft_log_entry *e, struct kv_
     err = s->is_past_period ? ERR_STOPPED : kv_history_open(view, c.revision, &history);
     if (err != OK)
         return err;
-    if (q != NULL && q->header != NULL)
+    if (q != NULL && q->header != NULL) {
         c.user = q->header->username;
+        c.is_expiry = q->lease_revoke != NULL && q->header->auth_revision == auth_member.revision;
+    }
     while (err == OK && (err = kv_history_next(history, &next)) == OK)
         if (is_wanted_key(&s->r, next.key))
             err = write_change(s, view, c, &next);
@@ -246,7 +266,7 @@ static err_t skip_unusable_copies(struct search *s, struct backup_job *j, struct
     if (copy != NULL && why[0] != '\0' && copy->unix_ms > s->period.since_unix_ms) {
         backup_time_text(copy->unix_ms, when);
         task_progress_end(&s->r.u->task);
-        fprintf(stderr, "Warning: changes before %s are not searched: %s\n", when, why);
+        tell_lack(s, "Warning: changes before %s are not searched: %s", when, why);
     }
     return OK;
 }
@@ -280,11 +300,10 @@ static err_t replay_from(struct search *s, struct backup_job *j, const struct ba
     backup_time_text(copy->unix_ms, when);
     task_progress_end(&s->r.u->task);
     if (j->index != 0 || known < (int64_t)copy->revision)
-        fprintf(stderr,
-                "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64 ", %s\n",
-                known, copy->revision, when);
+        tell_lack(s, "Warning: the backup lacks the changes after revision %" PRId64 ", until revision %" PRIu64 ", %s",
+                  known, copy->revision, when);
     else if (s->period.tells_start && !s->has_replayed && copy->unix_ms > s->period.since_unix_ms)
-        fprintf(stderr, "The backup has the changes after revision %" PRIu64 ", %s.\n", copy->revision, when);
+        tell_lack(s, "The backup has the changes after revision %" PRIu64 ", %s.", copy->revision, when);
     backup_route_deinit(&j->route);
     backup_route_from(c, h, copy, &j->goal, &j->route);
     j->route.writer = writer;
@@ -309,7 +328,7 @@ static err_t replay_origin(struct search *s, struct backup_job *j, const struct 
     err = replay_from(s, j, c, h, &origin.base);
     if (copy == NULL || s->r.count != count || (err != ERR_EXISTS && err != ERR_CORRUPT && err != ERR_CONFIG))
         return err;
-    fprintf(stderr, "Warning: %s\n", s->r.u->task.report); /* the later changes matter more */
+    tell_lack(s, "Warning: %s", s->r.u->task.report); /* the later changes matter more */
     return OK;
 }
 
@@ -375,7 +394,7 @@ static err_t replay_replaced(struct search *s, const struct backup_job *own, str
         err = replay_ranges(s, &j, c);
         backup_route_deinit(&j.route);
         if (err == ERR_CORRUPT || err == ERR_CONFIG || err == ERR_EXISTS) {
-            fprintf(stderr, "Warning: changes before a restore are left out: %s\n", s->r.u->task.report);
+            tell_lack(s, "Warning: changes before a restore are left out: %s", s->r.u->task.report);
             err = OK;
         }
     }

@@ -15,21 +15,42 @@
 #include <stdatomic.h>
 
 #include "base/bytes.h"
+#include "cmd/orlopctl/restore/undo/object.h"
 
-enum { CHANGE_INDEX_BYTES = 64 << 20 }; /* about 300,000 changes of one field */
+enum { CHANGE_INDEX_BYTES = 64 << 20 }; /* about 270,000 changes of one field */
 
 enum change_type { CHANGE_CREATED, CHANGE_CHANGED, CHANGE_DELETED, CHANGE_TYPE_COUNT };
 
-/* Kubernetes deletes an object with finalizers or a grace period in two steps. The first sets its deletionTimestamp. */
-enum change_step { CHANGE_STEP_NONE, CHANGE_BEGINS_DELETION, CHANGE_ENDS_DELETION };
+/* Kubernetes deletes an object with finalizers or a grace period in several steps. The first sets its deletionTimestamp. */
+enum change_step {
+    CHANGE_STEP_NONE,
+    CHANGE_BEGINS_DELETION,
+    CHANGE_CONTINUES_DELETION, /* or ends it */
+    CHANGE_DELETES_AT_ONCE,
+    CHANGE_STEP_UNKNOWN, /* the object cannot be read */
+};
 
 struct change {
     uint64_t unix_ms;
     int64_t revision;
+    int64_t update_revision; /* of the key's previous write; 0: there is none, or it created the key */
     enum change_type type;
     enum change_step step;
+    bool is_expiry;
+    size_t prefix_len; /* of its cluster, in `key`; 0: it is no Kubernetes object */
     struct bytes key;
     struct bytes details; /* JSON members, from change_summary.h */
+};
+
+static inline struct object_name change_object_name(const struct change *c)
+{
+    return c->prefix_len == 0 ? (struct object_name){0} : object_name_of(bytes_of(c->key.data, c->prefix_len), c->key);
+}
+
+struct change_notes {   /* each has a message per line */
+    char periods[1024]; /* what the backup lacks of the times that were read */
+    char target[1024];  /* the warnings of the last run about the backup */
+    char problem[256];  /* why the last run may have missed the newest changes */
 };
 
 struct change_index {
@@ -49,7 +70,7 @@ struct change_index {
     atomic_bool has_begun, is_done; /* its last run */
     atomic_bool has_oldest;         /* the backup begins at `from_ms` */
     _Atomic uint64_t reading_from_ms, reading_to_ms, reached_ms;
-    char note[1024]; /* under CHANGE_LOCK_DATA */
+    struct change_notes notes; /* under CHANGE_LOCK_DATA */
 
     alignas(struct change) uint8_t records[];
 };

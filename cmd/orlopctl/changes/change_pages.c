@@ -9,9 +9,8 @@
 #include "base/json/write.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "base/os/shell.h"
 #include "base/url.h"
-#include "cmd/orlopctl/restore/undo/object.h"
+#include "cmd/orlopctl/changes/change_undo.h"
 
 enum { HOUR_MS = 3600000, BARS = 60, BARS_MAX = 500, LISTED = 200, LISTED_MAX = 1000, ERROR_BYTES_MAX = 4096 };
 #define NUMBER_MAX (UINT64_C(1) << 53) /* that of JavaScript; times the bars, it still fits */
@@ -26,7 +25,6 @@ struct page {
     bool is_being_read;
     uint64_t from_ms, to_ms;
     struct bytes prefix, space;
-    struct buf beginnings; /* of deletions, as pointers into the index */
     struct buf out;
 };
 
@@ -68,31 +66,27 @@ static void read_selection(struct page *p)
 
 /* --- the selected changes --- */
 
-/* The cluster's prefix is the key's first word. */
-static struct object_name name_of(struct bytes key)
-{
-    const uint8_t *slash = key.len < 2 || key.data[0] != '/' ? NULL : memchr(key.data + 1, '/', key.len - 1);
-
-    if (slash == NULL)
-        return (struct object_name){0};
-    return object_name_of(bytes_of(key.data, (size_t)(slash + 1 - key.data)), key);
-}
-
 /* As in `diff --namespace`, a namespace has its own object too. */
-static struct bytes namespace_of(struct bytes key)
+static struct bytes namespace_of(const struct change *c)
 {
-    const struct object_name name = name_of(key);
+    const struct object_name name = change_object_name(c);
 
     return object_is(&name, OBJECT_NAMESPACES) ? name.name : name.space;
+}
+
+static bool matches_filter(const struct page *p, const struct change *c)
+{
+    if (p->space.len == 0)
+        return bytes_start_with(c->key, p->prefix);
+    return bytes_eq(namespace_of(c), p->space) || (p->prefix.len > 0 && bytes_start_with(c->key, p->prefix));
 }
 
 /* What a read has left that did not end is not shown, because the next one drops it. */
 static const struct change *next_selected(const struct page *p, const struct change *c)
 {
     while ((c = change_index_next(p->index, c)) != NULL)
-        if (c->unix_ms >= p->from_ms && c->unix_ms < p->to_ms && bytes_start_with(c->key, p->prefix) &&
-            (p->is_being_read || change_index_is_complete(p->index, c)) &&
-            (p->space.len == 0 || bytes_eq(namespace_of(c->key), p->space)))
+        if (c->unix_ms >= p->from_ms && c->unix_ms < p->to_ms && matches_filter(p, c) &&
+            (p->is_being_read || change_index_is_complete(p->index, c)))
             break;
     return c;
 }
@@ -130,17 +124,18 @@ static void write_state(struct page *p)
                         : x->is_cancelled ? "cancelled"
                         : x->has_begun    ? "failed"
                                           : "idle";
-    const char *note =
-        x->floor_ms == 0
-            ? x->note
-            : ctl_text(p->c, "There are too many changes to keep older ones. `orlopctl diff` reads any time.\n%s",
-                       x->note);
+    const char *note = ctl_text(
+        p->c, "%s%s%s",
+        x->floor_ms == 0 ? "" : "There are too many changes to keep older ones. `orlopctl diff` reads any time.\n",
+        x->notes.periods, x->notes.target);
 
     json_write_text(&p->out, "state", state);
     if (strcmp(state, "failed") == 0)
         json_write_styled(&p->out, "error", error_of_reader(p), JSON_STYLE_LOG);
     if (*note != '\0')
         json_write_styled(&p->out, "note", bytes_str(note), JSON_STYLE_LOG);
+    if (*x->notes.problem != '\0')
+        json_write_text(&p->out, "problem", x->notes.problem);
     if (p->is_being_read)
         write_progress(&p->out, x);
     json_write_uint(&p->out, "from_ms", x->to_ms == 0 ? 0 : min_u64(x->from_ms, x->to_ms));
@@ -176,112 +171,65 @@ static void write_timeline(struct page *p)
 
 /* --- the list --- */
 
-static void find_beginnings(struct page *p)
+static void write_undo(struct buf *out, struct change_undo undo)
 {
-    for (const struct change *c = NULL; (c = change_index_next(p->index, c)) != NULL;)
-        if (c->step == CHANGE_BEGINS_DELETION && change_index_is_complete(p->index, c))
-            buf_append(&p->beginnings, &c, sizeof c);
-}
-
-/* The revision at which that deletion began. 0: it has not been read. */
-static int64_t beginning_of(const struct page *p, const struct change *end)
-{
-    const struct change *const *all = (const void *)p->beginnings.data;
-    int64_t revision = 0;
-
-    for (size_t i = 0; i < p->beginnings.len / sizeof *all; i++)
-        if (all[i]->revision > revision && all[i]->revision < end->revision && bytes_eq(all[i]->key, end->key))
-            revision = all[i]->revision;
-    return revision;
-}
-
-/* The flag that restores a deleted namespace or CRD with its objects. NULL for any other change. */
-static const char *container_flag(struct arena *a, const struct change *c)
-{
-    const struct object_name n = name_of(c->key);
-
-    if (c->step != CHANGE_ENDS_DELETION || !object_is(&n, OBJECT_NAMESPACES, OBJECT_CRDS))
-        return NULL;
-    return text_printf(a, "--%s %s", object_is(&n, OBJECT_CRDS) ? "crd" : "namespace",
-                       shell_word(a, text_printf(a, "%.*s", (int)n.name.len, (const char *)n.name.data)));
-}
-
-static void write_no_command(struct page *p, const char *why)
-{
-    json_write_null(&p->out, "command");
-    json_write_text(&p->out, "why_no_command", why);
-}
-
-static const char *cluster_flag(struct ctl *c)
-{
-    if (c->saved.name != NULL)
-        return ctl_text(c, " -c %s", shell_word(&c->arena, c->saved.name));
-    return line_given(&c->line, "root") ? ctl_text(c, " --root %s", shell_word(&c->arena, line_text(&c->line, "root")))
-                                        : "";
-}
-
-/* A deletion is undone from its beginning, because Kubernetes would delete a terminating object again. */
-static void write_command(struct page *p, const struct change *c)
-{
-    struct arena *a = &p->c->arena;
-    const char *key = text_printf(a, "%.*s", (int)c->key.len, (const char *)c->key.data);
-    const char *container = container_flag(a, c);
-    const int64_t first = c->step == CHANGE_ENDS_DELETION ? beginning_of(p, c) : c->revision;
-    const char *point = first == 0 ? "" : text_printf(a, " --rev %" PRId64, first - 1);
-
-    if (strlen(key) < c->key.len)
-        write_no_command(p, "No command can name this key, because it has a zero byte.");
-    else if (first == 0 && container == NULL) /* for a container, restore finds the beginning itself */
-        write_no_command(
-            p, "This deletion began before the changes that have been read. To undo it, choose a longer time range.");
+    if (undo.command == NULL)
+        json_write_null(out, "command");
     else
-        json_write_text(
-            &p->out, "command",
-            text_printf(a, "orlopctl%s restore%s %s", cluster_flag(p->c), point, container ?: shell_operand(a, key)));
+        json_write_text(out, "command", undo.command);
+    if (undo.note != NULL)
+        json_write_text(out, "undo_note", undo.note);
+    if (undo.other_command != NULL)
+        json_write_text(out, "other_command", undo.other_command);
 }
 
-static void write_change(struct page *p, const struct change *c)
+static void write_change(struct page *p, const struct change_undoer *undoer, const struct change *c)
 {
     json_begin_object(&p->out, NULL);
     buf_append_bytes(&p->out, c->details);
     json_write_uint(&p->out, "unix_ms", c->unix_ms);
     json_write_int(&p->out, "revision", c->revision);
     json_write_text(&p->out, "type", type_names[c->type]);
+    json_write_bool(&p->out, "expired", c->is_expiry);
     json_write_styled(&p->out, "key", c->key, JSON_STYLE_LOG);
     json_write_base64(&p->out, "key_base64", c->key);
-    json_write_styled(&p->out, "namespace", namespace_of(c->key), JSON_STYLE_LOG);
-    write_command(p, c);
+    json_write_styled(&p->out, "namespace", namespace_of(c), JSON_STYLE_LOG);
+    write_undo(&p->out, change_undo_of(undoer, c));
     json_end_object(&p->out);
 }
 
-static int by_revision(const void *left, const void *right)
+/* The keys of one revision keep their order. */
+static int newest_first(const void *left, const void *right)
 {
     const struct change *a = *(const struct change *const *)left, *b = *(const struct change *const *)right;
 
-    return (a->revision > b->revision) - (a->revision < b->revision) ?: (a > b) - (a < b);
+    return (a->revision < b->revision) - (a->revision > b->revision) ?: (a > b) - (a < b);
 }
 
 static void write_list(struct page *p)
 {
     const uint64_t offset = number_parameter(p, "offset", 0, 0, NUMBER_MAX),
                    limit = number_parameter(p, "limit", LISTED, 1, LISTED_MAX);
+    const int64_t max_revision = (int64_t)number_parameter(p, "max_revision", INT64_MAX, 0, INT64_MAX);
+    struct change_undoer undoer;
     struct buf found = {0};
     const struct change **all;
     size_t count;
 
     for (const struct change *c = NULL; (c = next_selected(p, c)) != NULL;)
-        buf_append(&found, &c, sizeof c);
+        if (c->revision <= max_revision)
+            buf_append(&found, &c, sizeof c);
     all = (void *)found.data;
     count = found.len / sizeof *all;
     if (count > 0)
-        qsort(all, count, sizeof *all, by_revision);
-    find_beginnings(p);
+        qsort(all, count, sizeof *all, newest_first);
+    change_undoer_init(&undoer, p->c, p->index);
     json_write_uint(&p->out, "total", count);
     json_begin_array(&p->out, "changes");
     for (uint64_t i = offset; i < min_u64(count, offset + limit); i++)
-        write_change(p, all[i]);
+        write_change(p, &undoer, all[i]);
     json_end_array(&p->out);
-    buf_deinit(&p->beginnings);
+    change_undoer_deinit(&undoer);
     buf_deinit(&found);
 }
 

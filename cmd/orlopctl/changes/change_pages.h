@@ -3,9 +3,10 @@
  *   POST read?since_ms=T       makes the index reach back to T, and up to now
  *   POST cancel
  *   GET  timeline?from_ms=A&to_ms=B&bars=N          the counts for each bar, and the state of the read
- *   GET  list?from_ms=A&to_ms=B&offset=0&limit=N    the changes, oldest first, each with the command that undoes it
+ *   GET  list?from_ms=A&to_ms=B&offset=0&limit=N    the changes, newest first, each with the command that undoes it
  *
- * The last two also take `prefix` and `namespace`. An error has a `reason` for the page, and an `error` for people. */
+ * The last two also take `prefix` and `namespace`, and select the changes that match either. With `max_revision`, newer
+ * changes do not shift the list. An error has a `reason` for the page, and an `error` for people. */
 #ifndef ORLOP_CMD_ORLOPCTL_CHANGES_CHANGE_PAGES_H
 #define ORLOP_CMD_ORLOPCTL_CHANGES_CHANGE_PAGES_H
 

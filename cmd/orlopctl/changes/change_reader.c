@@ -26,6 +26,12 @@ enum {
     PIPE_BYTES = 1 << 20, /* so that the replay and the comparison seldom wait for each other */
 };
 
+struct cluster {
+    uint64_t id; /* 0: no member responds, so the backup's newest cluster is read */
+    bool serves;
+    int64_t revision; /* if it serves */
+};
+
 struct period {
     struct change_index *index;
     int64_t known_revision; /* the index has the changes up to it */
@@ -36,33 +42,75 @@ struct period {
     int64_t end_revision;
 };
 
-static bool is_terminating(const Orloputl__Pair *pair)
+struct object_state {
+    bool is_readable, is_terminating;
+    bool is_opaque; /* it is a Kubernetes object, but encrypted or not decoded */
+};
+
+static struct object_state state_of(const Orloputl__Pair *pair)
 {
     struct arena arena = {0};
-    const bool is = pair != NULL && object_meta_of(&arena, pb_bytes(pair->value)).deleting;
+    const struct bytes value = pair == NULL ? BYTES_LIT("") : object_plain(&arena, pb_bytes(pair->value));
+    const struct object_meta meta = object_meta_of(&arena, value);
+    const struct object_state state = {meta.readable, meta.deleting,
+                                       object_encryption_key(value).len > 0 || object_is_cbor(value)};
 
     arena_deinit(&arena);
-    return is;
+    return state;
 }
 
 static enum change_step step_of(const Orloputl__Change *c)
 {
-    if (c->after == NULL)
-        return is_terminating(c->before) ? CHANGE_ENDS_DELETION : CHANGE_STEP_NONE;
-    return c->before != NULL && is_terminating(c->after) && !is_terminating(c->before) ? CHANGE_BEGINS_DELETION
-                                                                                       : CHANGE_STEP_NONE;
+    const struct object_state is = state_of(c->after);
+    struct object_state was;
+
+    if (is.is_readable && !is.is_terminating) /* as after most writes */
+        return CHANGE_STEP_NONE;
+    was = state_of(c->before);
+    if (was.is_terminating)
+        return CHANGE_CONTINUES_DELETION;
+    if (was.is_opaque || (is.is_opaque && c->before != NULL))
+        return CHANGE_STEP_UNKNOWN;
+    if (!was.is_readable)
+        return CHANGE_STEP_NONE;
+    return c->after == NULL ? CHANGE_DELETES_AT_ONCE : is.is_terminating ? CHANGE_BEGINS_DELETION : CHANGE_STEP_NONE;
 }
 
 static void take_change(struct period *p, const Orloputl__Change *c)
 {
-    const enum change_type type = c->before == NULL  ? CHANGE_CREATED
-                                  : c->after == NULL ? CHANGE_DELETED
-                                                     : CHANGE_CHANGED;
+    struct change change = {
+        .unix_ms = c->unix_ms, .revision = c->revision, .is_expiry = c->is_expiry, .key = pb_bytes(c->key)};
 
     buf_clear(&p->details);
-    if (c->revision > p->known_revision && c->unix_ms >= p->index->floor_ms && change_summary_write(&p->details, c))
-        change_index_add(p->index, (struct change){c->unix_ms, c->revision, type, step_of(c), pb_bytes(c->key),
-                                                   buf_bytes(&p->details)});
+    if (c->revision <= p->known_revision || c->unix_ms < p->index->floor_ms ||
+        !change_summary_write(&p->details, c, &change.prefix_len))
+        return;
+    change.update_revision = c->before != NULL && c->before->version > 1 ? c->before->mod_revision : 0;
+    change.type = c->before == NULL ? CHANGE_CREATED : c->after == NULL ? CHANGE_DELETED : CHANGE_CHANGED;
+    change.step = step_of(c);
+    change.details = buf_bytes(&p->details);
+    change_index_add(p->index, change);
+}
+
+/* Appends the lines of `text` that `notes` lacks. */
+static void add_notes(struct change_index *x, char *notes, size_t notes_bytes, const char *text)
+{
+    struct arena arena = {0};
+
+    change_index_lock(x, CHANGE_LOCK_DATA, true);
+    for (char **line = text_split(&arena, text, "\n"); *line != NULL; line++)
+        if (strstr(notes, *line) == NULL)
+            snprintf(notes + strlen(notes), notes_bytes - strlen(notes), "%s\n", *line);
+    change_index_unlock(x, CHANGE_LOCK_DATA);
+    arena_deinit(&arena);
+}
+
+/* Forgets what earlier runs have said of the present. */
+static void reset_notes(struct change_index *x)
+{
+    change_index_lock(x, CHANGE_LOCK_DATA, true);
+    *x->notes.target = *x->notes.problem = '\0';
+    change_index_unlock(x, CHANGE_LOCK_DATA);
 }
 
 /* Until orloputl has closed its end. */
@@ -78,6 +126,8 @@ static void take_results(void *ctx)
     for (; (r = call_frame_read(p->results, &orloputl__result__descriptor, &arena)) != NULL; arena_reset(&arena)) {
         if (r->change != NULL)
             take_change(p, r->change);
+        if (r->period_note != NULL)
+            add_notes(p->index, p->index->notes.periods, sizeof p->index->notes.periods, r->period_note);
         if (r->state != NULL)
             p->end_revision = r->state->revision;
         if (r->has_reached_unix_ms) {
@@ -86,16 +136,6 @@ static void take_results(void *ctx)
         }
     }
     arena_deinit(&arena);
-}
-
-static void add_note(struct change_index *x, const char *text)
-{
-    const size_t len = strlen(x->note);
-
-    change_index_lock(x, CHANGE_LOCK_DATA, true);
-    if (strstr(x->note, text) == NULL)
-        snprintf(x->note + len, sizeof x->note - len, "%s%s", len == 0 ? "" : "\n", text);
-    change_index_unlock(x, CHANGE_LOCK_DATA);
 }
 
 /* Reads from `since_ms` until `until_ms`, or to the end if that is 0. Leases and Events are not even sent. */
@@ -107,6 +147,7 @@ static void read_period(struct past *past, struct period *p, uint64_t since_ms, 
                                .until_unix_ms = until_ms,
                                .follows_restores = true,
                                .tells_start = true,
+                               .sends_notes = true,
                                .ends_with_log = true};
     const Orloputl__Request q = {.operation = ORLOPUTL__OPERATION__READ_CHANGES,
                                  .backup = point_source(c, &past->source),
@@ -127,13 +168,54 @@ static void read_period(struct past *past, struct period *p, uint64_t since_ms, 
     take_results(p);
     fclose(p->results);
     buf_deinit(&p->details);
-    add_note(p->index, u.message);
+    add_notes(p->index, p->index->notes.target, sizeof p->index->notes.target, u.message);
 }
 
 static void extend_back(struct change_index *x, const struct period *p, uint64_t since_ms, uint64_t until_ms)
 {
     x->has_oldest = p->began_ms > since_ms;
     x->from_ms = max_u64(x->floor_ms, min_u64(max_u64(p->began_ms, since_ms), until_ms));
+}
+
+static bool serves_reads(struct ctl *c)
+{
+    struct orlop_request *r = orlop_get(ctl_client(c), orlop_str("health"));
+    struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    const bool serves = orlop_code(reply) == ORLOP_OK || orlop_code(reply) == ORLOP_PERMISSION_DENIED;
+
+    orlop_reply_free(reply);
+    return serves;
+}
+
+/* The backup can be read without the cluster, and that is when it is needed most. */
+static struct cluster ask_cluster(struct ctl *c)
+{
+    struct cluster cluster = {0};
+    const char *why;
+    const Etcdserverpb__StatusResponse *status =
+        ctl_try(c, orlop_status(ctl_client(c)), &etcdserverpb__status_response__descriptor, &why);
+
+    if (status == NULL || status->header == NULL)
+        return cluster;
+    cluster.id = status->header->cluster_id;
+    cluster.serves = status->leader != 0 && serves_reads(c);
+    cluster.revision = cluster.serves ? ctl_revision_now(c) : 0;
+    return cluster;
+}
+
+static struct cluster choose_source(struct past *past)
+{
+    struct ctl *c = past->c;
+    const char *saved = c->saved.backup_target;
+    struct cluster cluster;
+
+    if (saved == NULL)
+        local_apply_defaults(c, LOCAL_OWN_MEMBER);
+    cluster = ask_cluster(c);
+    past->source = point_at_place(c, saved ?: managed_backup_of(c->managed).place, cluster.id);
+    if (saved == NULL)
+        managed_backup_export(&past->source.backup);
+    return cluster;
 }
 
 /* It waits for an upload only if the backup has no base backup yet, or does not show which history is the cluster's. */
@@ -145,27 +227,36 @@ static void find_history(struct past *past)
     coverage_find_history(past);
 }
 
+static const char *problem_of(struct ctl *c, const struct change_index *x, struct cluster cluster, uint64_t now_ms)
+{
+    if (!cluster.serves)
+        return "The cluster does not serve reads, so the backup may lack its last changes.";
+    if (x->last_revision >= cluster.revision || x->to_ms + VERDICT_BACKUP_AGE_S * 1000 >= now_ms)
+        return "";
+    return ctl_text(c, "The backup lacks the changes after revision %" PRId64 ".", x->last_revision);
+}
+
 static void read_newest(struct past *past, struct change_index *x)
 {
     const uint64_t now_ms = clock_unix_ms();
-    const int64_t revision = ctl_revision_now(past->c);
     const bool is_first = x->to_ms == 0;
     const uint64_t since_ms =
         is_first ? max_u64(x->wanted_from_ms, now_ms - HOUR_MS) : max_u64(x->to_ms - OVERLAP_MS, x->from_ms);
     struct period p = {.index = x, .known_revision = is_first ? 0 : x->last_revision};
+    struct cluster cluster;
 
     x->reached_ms = x->reading_from_ms = since_ms;
     x->reading_to_ms = now_ms;
-    find_history(past);
+    cluster = choose_source(past);
+    if (cluster.serves)
+        find_history(past);
     read_period(past, &p, since_ms, 0);
     if (is_first)
         extend_back(x, &p, since_ms, UINT64_MAX);
     x->last_revision = p.end_revision;
-    x->to_ms = max_u64(x->reached_ms, p.end_revision >= revision ? now_ms : 0);
-    if (p.end_revision < revision && x->to_ms + VERDICT_BACKUP_AGE_S * 1000 < now_ms)
-        add_note(x, ctl_text(past->c,
-                             "The backup lacks the changes after revision %" PRId64 ". `orlopctl doctor` says why.",
-                             p.end_revision));
+    x->to_ms =
+        max_u64(max_u64(x->to_ms, x->reached_ms), cluster.serves && p.end_revision >= cluster.revision ? now_ms : 0);
+    add_notes(x, x->notes.problem, sizeof x->notes.problem, problem_of(past->c, x, cluster, now_ms));
 }
 
 static void read_older(struct past *past, struct change_index *x)
@@ -195,19 +286,6 @@ static void *watch_page(void *ctx)
     _exit(0);
 }
 
-static void choose_source(struct past *past)
-{
-    struct ctl *c = past->c;
-
-    if (c->saved.backup_target != NULL) {
-        past->source = point_at_place(c, c->saved.backup_target, past_cluster_id(c));
-        return;
-    }
-    local_apply_defaults(c, LOCAL_OWN_MEMBER);
-    past->source = point_at_place(c, managed_backup_of(c->managed).place, past_cluster_id(c));
-    managed_backup_export(&past->source.backup);
-}
-
 void change_reader_run(struct ctl *c, struct change_index *x)
 {
     struct past past = {.c = c, .history_error = "cannot list the changes", .only_reads = true};
@@ -222,7 +300,7 @@ void change_reader_run(struct ctl *c, struct change_index *x)
         dup2(x->errors_fd, STDERR_FILENO) < 0 || pthread_create(&watcher, NULL, watch_page, x) != 0)
         ctl_fail(CTL_IO, "cannot start to read the backup");
     change_index_drop_incomplete(x);
-    choose_source(&past);
+    reset_notes(x);
     read_newest(&past, x);
     read_older(&past, x);
     x->is_done = true;

@@ -1,10 +1,13 @@
 #include "cmd/orlopctl/changes/change_summary.h"
 
+#include "base/encoding/text.h"
 #include "base/json/write.h"
+#include "base/moment.h"
 #include "cmd/orlopctl/extra/routine.h"
 #include "cmd/orlopctl/objects/field_changes.h"
 #include "cmd/orlopctl/objects/managers.h"
 #include "cmd/orlopctl/print/object_view.h"
+#include "cmd/orlopctl/restore/undo/object.h"
 
 enum { FIELDS_MAX = 200 }; /* the index keeps them in memory */
 
@@ -42,7 +45,34 @@ static void write_names(struct buf *out, const struct readable *before, const st
     buf_deinit(&text);
 }
 
-bool change_summary_write(struct buf *out, const Orloputl__Change *change)
+/* A restore creates the key of an older object, whose managers have no part in that write. */
+static bool is_restored(struct arena *arena, const struct readable *created, uint64_t written_ms)
+{
+    enum { CREATION_MS = 3000 }; /* from a creationTimestamp, which is in whole seconds, to its write */
+    const struct bytes time = tree_text(tree_get(created->tree, "metadata"), "creationTimestamp");
+    const char *text = text_printf(arena, "%.*s", (int)time.len, (const char *)time.data);
+    uint64_t created_ms;
+    char why[128];
+
+    return moment_parse(text, written_ms, &created_ms, why, sizeof why) == OK && created_ms + CREATION_MS < written_ms;
+}
+
+/* A cluster's prefix has any number of words. This is the shortest after which the key names that object. */
+static size_t prefix_len_of(struct bytes key, const struct readable *r)
+{
+    const bool has_namespace = tree_text(tree_get(r->tree, "metadata"), "namespace").len > 0;
+
+    for (size_t len = 2; r->kind != READABLE_OTHER && r->kind != READABLE_JSON && len < key.len; len++) {
+        const struct object_name n =
+            key.data[len - 1] == '/' ? object_name_of(bytes_of(key.data, len), key) : (struct object_name){0};
+
+        if (n.name.len > 0 && (r->kind != READABLE_OBJECT || has_namespace == (n.space.len > 0)))
+            return len;
+    }
+    return 0;
+}
+
+bool change_summary_write(struct buf *out, const Orloputl__Change *change, size_t *prefix_len)
 {
     const Orloputl__Pair *pairs[2] = {change->before, change->after};
     struct arena arenas[2] = {0}; /* each tree has its own limit */
@@ -58,9 +88,12 @@ bool change_summary_write(struct buf *out, const Orloputl__Change *change)
     }
     is_shown = (sides[0] != NULL || sides[1] != NULL) && !routine_includes(pb_bytes(change->key), sides[0], sides[1]);
     if (is_shown) {
+        if (sides[0] == NULL && values[1].managers != NULL && is_restored(&arenas[1], sides[1], change->unix_ms))
+            values[1].managers = NULL;
         write_names(out, sides[0], sides[1]);
-        json_write_styled(out, "user", pb_bytes(change->user), JSON_STYLE_LOG);
+        json_write_styled(out, "user", change->is_expiry ? BYTES_LIT("") : pb_bytes(change->user), JSON_STYLE_LOG);
         write_fields(out, &arenas[0], sides[0], sides[1]);
+        *prefix_len = prefix_len_of(pb_bytes(change->key), sides[1] ?: sides[0]);
     }
     arena_deinit(&arenas[0]);
     arena_deinit(&arenas[1]);

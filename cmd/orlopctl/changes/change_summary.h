@@ -6,7 +6,8 @@
 
 #include "proto/call_frame.h"
 
-/* Appends them as the members of a JSON object. False: the write is routine (routine.h), and nothing was appended. */
-bool change_summary_write(struct buf *out, const Orloputl__Change *change);
+/* Appends them as the members of a JSON object. False: the write is routine (routine.h), and nothing was appended.
+ * `prefix_len` gets the length of the cluster's prefix in the key; 0: the key is no Kubernetes object's. */
+bool change_summary_write(struct buf *out, const Orloputl__Change *change, size_t *prefix_len);
 
 #endif

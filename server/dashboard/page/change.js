@@ -22,8 +22,10 @@ async function copy(event) {
   button.textContent = await navigator.clipboard.writeText(code.textContent).then(() => "Copied", () => "Selected");
 }
 
-const undo = ({ command, why_no_command }) => (command === null ? el("p", { class: "note" }, why_no_command)
-  : el("p", { class: "undo" }, el("span", { class: "soft" }, "Undo"), el("code", {}, command), el("button", { type: "button", onclick: copy }, "Copy")));
+const commandLine = (label, command) => el("p", { class: "undo" }, el("span", { class: "soft" }, label), el("code", {}, command), el("button", { type: "button", onclick: copy }, "Copy"));
+
+const undo = ({ command, undo_note, other_command }) =>
+  [command && commandLine("Undo", command), undo_note && el("p", { class: "note" }, undo_note), other_command && commandLine("Or", other_command)];
 
 export function changeItem(change, nowMs) {
   const date = new Date(change.unix_ms), key = fromBase64(change.key_base64), author = change.manager || change.user;
@@ -32,7 +34,7 @@ export function changeItem(change, nowMs) {
       date.toDateString() !== new Date(nowMs).toDateString() && el("span", { class: "note" }, date.toLocaleDateString([], { month: "short", day: "numeric" })),
       el("span", { class: "note" }, `rev. ${count(change.revision)}`)),
     el("div", {},
-      el("p", { class: "what" }, el("span", { class: `badge ${change.type}` }, change.type), " ", link("key", key, change.object || show(key)), " ",
+      el("p", { class: "what" }, el("span", { class: `badge ${change.type}` }, change.expired ? "expired" : change.type), " ", link("key", key, change.object || show(key)), " ",
         author && el("span", { class: "soft author" }, change.manager ? "by " : "as user ", el("strong", {}, author))),
       fields(change), undo(change)));
 }

@@ -45,7 +45,7 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
     index = page.read(hours=7 * 24)
     expect(index["state"] == "done" and "The backup has the changes after" in index["note"], index)
     expect(index["now_ms"] - HOUR_MS < index["from_ms"] < index["to_ms"], f"it begins with the backup: {index}")
-    shop = page.ask("list", namespace="shop")["changes"]
+    shop = page.ask("list", namespace="shop")["changes"][::-1]
     expect_equal([(c["type"], c["object"], c["manager"], c["fields"]) for c in shop],
                  [("created", "v1 ConfigMap shop/prices", "helm", []), ("created", "v1 Secret shop/db", "helm", []),
                   ("changed", "v1 ConfigMap shop/prices", "kubectl-edit", [{"path": "data.apple", "before": "0", "after": "1"}]),
@@ -59,7 +59,7 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
         types = [c["type"] for c in page.ask("list", from_ms=bar["from_ms"], to_ms=bar["to_ms"])["changes"]]
         expect(all(bar[name] == types.count(name) for name in ("created", "changed", "deleted")), f"{bar} for {types}")
 
-    for change in shop[2], page.ask("list", prefix=odd)["changes"][-1]:
+    for change in shop[2], page.ask("list", prefix=odd)["changes"][0]:
         program, _, root, *words = shlex.split(change["command"])
         expect_equal((program, root), ("orlopctl", str(a.root)), "the beginning of the command")
         a.ctl(words[0], "--yes", *words[1:])
@@ -67,7 +67,7 @@ def the_changes_before_a_compaction_are_listed_and_their_commands_undo_them() ->
     expect_equal(a.ctl("get", "--print-value-only", "--", odd), "precious\n", "the deleted key")
     backed_up(a, "tick", "2")
     page.read()
-    expect_equal([c["revision"] for c in page.ask("list")["changes"]][:-3], [c["revision"] for c in everything["changes"]], "a refresh")
+    expect_equal([c["revision"] for c in page.ask("list")["changes"]][3:], [c["revision"] for c in everything["changes"]], "a refresh")
     expect_equal(os.listdir(page.scratch), [], "the scratch files")
 
     for name in "read", "cancel", "timeline", "list":
@@ -100,12 +100,12 @@ def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
     backed_up(a, "tick", "2")
 
     page.read()
-    last = {change["key"]: change for change in page.ask("list")["changes"]}
+    last = {change["key"]: change for change in reversed(page.ask("list")["changes"])}
     for key in shop, claim:
         a.ctl(*shlex.split(last[key]["command"])[3:], "--yes")
     for key in shop, PRICES, claim:
         expect_equal(json.loads(a.value(key))["metadata"], {"name": key.split("/")[-1], "uid": key}, "the restored object")
-    expect(last[stuck]["command"] is None and "longer time range" in last[stuck]["why_no_command"], last[stuck])
+    expect(last[stuck]["command"] is None and "longer time range" in last[stuck]["undo_note"], last[stuck])
 
 
 @test

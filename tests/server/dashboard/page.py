@@ -55,14 +55,24 @@ def wait_text(browser: Browser, selector: str, words: str) -> None:
     browser.wait(f"document.querySelector({json.dumps(selector)})?.textContent.includes({json.dumps(words)})")
 
 
+def dashboard_url(*flags, env=None):
+    return spawn(ORLOPCTL, *flags, "dashboard", "--port=0", env=env).stdout.readline().split()[1]
+
+
 def open_dashboard(host):
     """Through `orlopctl dashboard`."""
-    return open_browser(spawn(ORLOPCTL, f"--root={host.root}", "dashboard", "--port=0").stdout.readline().split()[1])
+    return open_browser(dashboard_url(f"--root={host.root}", "--command-timeout=5m"))
 
 
 def click(browser, selector):
-    browser.wait(f"document.querySelector({json.dumps(selector)})")
-    browser.run(f"document.querySelector({json.dumps(selector)}).click()")
+    """In one step, because the page may replace the element."""
+    browser.wait(f"((node) => node && !node.click())(document.querySelector({json.dumps(selector)}))")
+
+
+def press(browser, selector):
+    """With the keyboard."""
+    browser.run(f"document.querySelector({json.dumps(selector)}).focus()")
+    browser.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r", windowsVirtualKeyCode=13)
 
 
 def log_in(browser, name, password):

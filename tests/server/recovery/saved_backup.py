@@ -73,7 +73,7 @@ def a_saved_cluster_reads_its_backup_only_for_what_it_has_compacted():
     page = site.page()
     expect("members" in page.member_state(), "the proxy does not reach the member's dashboard")
     expect_equal(page.read()["state"], "done", "the state of the read")
-    words = shlex.split(page.ask("list", prefix="k")["changes"][-1]["command"])
+    words = shlex.split(page.ask("list", prefix="k")["changes"][0]["command"])
     expect_equal(words[:4], ["orlopctl", "-c", "prod", "restore"], "the command")
     expect_equal(site.ctl(*words[3:], "--yes").returncode, 0, "the status of the undo")
     expect_equal(site.ctl("get", "k", "--print-value-only").stdout, "old\n", "the value")
@@ -126,8 +126,8 @@ def the_view_shows_what_the_backup_has_and_later_the_rest():
 
     def revisions():
         index = page.read()
-        expect(index["state"] == "done" and "lacks" not in index.get("note", ""), index)
-        return [change["revision"] for change in page.ask("list", prefix="k/")["changes"]]
+        expect(index["state"] == "done" and "lacks" not in str(index), index)
+        return [change["revision"] for change in reversed(page.ask("list", prefix="k/")["changes"])]
 
     expect_equal(revisions(), [first], "the changes that the backup has")
     site.member.stop()

@@ -14,12 +14,10 @@ static const char letters[] = "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvw
 
 static struct change change_of(int64_t revision, uint64_t unix_ms)
 {
-    return (struct change){unix_ms,
-                           revision,
-                           CHANGE_CHANGED,
-                           CHANGE_STEP_NONE,
-                           bytes_of(letters + revision % 7, 1 + revision % 11),
-                           bytes_of(letters + revision % 13, revision % 31)};
+    return (struct change){.unix_ms = unix_ms,
+                           .revision = revision,
+                           .key = bytes_of(letters + revision % 7, 1 + revision % 11),
+                           .details = bytes_of(letters + revision % 13, revision % 31)};
 }
 
 static size_t count_intact(const struct change_index *x, const uint64_t *times)
