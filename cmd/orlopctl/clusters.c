@@ -308,7 +308,7 @@ static void take_host(struct ctl *c)
 {
     void (*const run)(struct ctl *) = c->line.command->run.ctl;
 
-    if (run == ctl_recover && !local_is_member(c)) /* it has its own advice for such a host */
+    if ((run == ctl_recover || run == ctl_dashboard) && !local_is_member(c)) /* these have their own advice */
         return;
     local_apply_defaults(c, run == ctl_snapshot_save ? LOCAL_OWN_MEMBER
                             : run == ctl_recover     ? LOCAL_PEER_PORTS_TOO
