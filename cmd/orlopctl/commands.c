@@ -98,7 +98,7 @@ static const struct flag restore_flags[] = {
     TEXT("crd", NULL, "undo the deletion of this CRD, such as widgets.example.com"),
     SWITCH("whole-cluster", "replace all data of this host's cluster; takes a time, a revision or a snapshot"),
     TEXT("users", NULL, "with --whole-cluster, then: also restore users and roles; now: keep today's (default)"),
-    SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
+    SWITCH("overwrite", "replace objects that were created again; with --namespace or --crd, also changed ones"),
     ETCD_PREFIX,
     TEXT("snapshot", NULL, "read the earlier state from this snapshot or directory, as get does; uses $TMPDIR"),
     BACKUP_FLAGS(SHOWN),
@@ -430,13 +430,13 @@ static const struct command commands[] = {
         "  orlopctl restore app/ --prefix --time 10m\n"
         "  orlopctl restore --namespace shop --snapshot snapshot.db\n"
         "Shows the changes and asks for confirmation. Newer keys are deleted, and keys that another client modifies\n"
-        "meanwhile are skipped. An interrupted restore can be repeated. --namespace and --crd only create missing "
-        "objects;\n"
-        "without --rev or --time, they undo the last deletion. --overwrite replaces a new PersistentVolumeClaim only "
-        "if the\n"
-        "old volume was retained, and keeps both. --whole-cluster restarts the members on the restored data, and keeps "
-        "the\n"
-        "replaced data. Users, roles, quota rules and authentication stay as they are, and ended leases stay ended.\n"),
+        "meanwhile are skipped. An interrupted restore can be repeated. Kubernetes' objects are checked first, and\n"
+        "those that would harm the cluster are left out; see docs/operate/undo.md. --namespace and --crd only create\n"
+        "missing objects; without --rev or --time, they undo the last deletion. --overwrite replaces a new\n"
+        "PersistentVolumeClaim only if the old volume was retained, and keeps both. --whole-cluster restarts the "
+        "members\n"
+        "on the restored data, and keeps the replaced data. Users, roles, quota rules and authentication stay as they\n"
+        "are, and ended leases stay ended.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

@@ -36,6 +36,9 @@ void ctl_restore_whole_cluster(struct ctl *c);
 void ctl_undo_deletion(struct ctl *c); /* undo/undo.c: restore --namespace and --crd */
 /* Ends the program without --yes or a yes. After it, a signal that ends the program says that the restore is incomplete. */
 void ctl_restore_begin(struct ctl *c, const char *question);
+bool ctl_restore_asks(const struct ctl *c);                          /* whether that will be on a terminal */
+void ctl_restore_tell_unlisted(const struct ctl *c, uint64_t count); /* of the changes before that question */
+void ctl_restore_end(struct ctl *c, uint64_t failures);              /* ends the program if an object has failed */
 
 /* ls.c */
 void ctl_ls(struct ctl *c);

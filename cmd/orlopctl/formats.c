@@ -9,8 +9,8 @@ static const struct {
 } rows[] = {
     {"diff", NULL, JSON},
     {"restore", "whole-cluster", 0},
-    {"restore", "namespace", TABLE},
-    {"restore", "crd", TABLE},
+    {"restore", "namespace", JSON | TABLE},
+    {"restore", "crd", JSON | TABLE},
     {"restore", NULL, JSON},
     {"ls", NULL, JSON},
     {"dump", NULL, JSON},
@@ -69,8 +69,8 @@ enum ctl_format formats_read(const struct line *l)
 
     if (format != CTL_SIMPLE && (formats & 1 << format) == 0)
         ctl_fail(CTL_BAD_FEATURE, "%s not supported as output format: use simple%s", name,
-                 formats == JSON    ? ", json or jsonl"
-                 : formats == TABLE ? " or table"
-                                    : "");
+                 formats == JSON ? ", json or jsonl"
+                 : formats != 0  ? ", json, jsonl or table"
+                                 : "");
     return format;
 }

@@ -33,7 +33,8 @@ fuzz_targets = [
     ['k3s_files_fuzz.c', [builder_dep, zlib_dep, test_lib_dep,
         declare_dependency(sources: files('../../cmd/orloputl/k3s/sqlite_wal.c', '../../cmd/orloputl/k3s/zip.c'))]],
     ['kubernetes_fuzz.c', [proto_dep, json_read_dep, zlib_dep, liborlop_dep.partial_dependency(includes: true), declare_dependency(
-        sources: object_sources + files('../../cmd/orlopctl/restore/undo/object.c'))]],
+        sources: object_sources + files('../../cmd/orlopctl/restore/undo/object.c', '../../cmd/orlopctl/restore/undo/splice.c',
+            '../../cmd/orlopctl/restore/undo/update.c'))]],
     ['objects_fuzz.c', [proto_dep, json_read_dep, zlib_dep, liborlop_dep.partial_dependency(includes: true), declare_dependency(sources: object_sources)]],
     ['member_fuzz.c', [start_dep, client_dep, uv_dep, test_lib_dep, declare_dependency(sources: files('member_input.c'),
         link_args: '-Wl,--wrap=runtime_memory_deinit,--wrap=write_turns_deinit,--wrap=client_accounts_free')]],

@@ -199,7 +199,8 @@ static struct object_change change_with_text(const struct orlop_kv *before, cons
     return change;
 }
 
-static void print_change(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan)
+static void print_change(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after, bool is_plan,
+                         const struct difference_fate *fate)
 {
     static const char *const signs[] = {"+ ", "- ", "~ "}, *const names[] = {"added", "removed", "changed"};
     enum mark mark = before == NULL ? ADDED : after == NULL ? REMOVED : CHANGED;
@@ -209,6 +210,10 @@ static void print_change(const struct ctl *c, const struct orlop_kv *before, con
     if (c->format != CTL_SIMPLE) {
         json_begin_object(&out, NULL);
         jsonl_text(&out, "type", names[mark]);
+        if (fate != NULL)
+            jsonl_text(&out, "fate", fate->name);
+        if (fate != NULL && fate->note != NULL)
+            jsonl_text(&out, "note", fate->note);
         append_side(c, &out, "before", before);
         append_side(c, &out, "after", after);
         if (mark == CHANGED && c->format == CTL_JSONL)
@@ -231,10 +236,16 @@ static void print_change(const struct ctl *c, const struct orlop_kv *before, con
 
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
 {
-    print_change(c, before, after, false);
+    print_change(c, before, after, false, NULL);
 }
 
 void difference_print_planned(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
 {
-    print_change(c, before, after, true);
+    print_change(c, before, after, true, NULL);
+}
+
+void difference_print_fated(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after,
+                            struct difference_fate fate)
+{
+    print_change(c, before, after, true, &fate);
 }

@@ -32,5 +32,11 @@ bool difference_print_fields(const struct orlop_kv *before, const struct orlop_k
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
 /* The same for a change that is still to be made. It names no field manager. */
 void difference_print_planned(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after);
+struct difference_fate {
+    const char *name, *note; /* the note may be NULL */
+};
+/* Likewise, but JSON also gets the members "fate" and "note". */
+void difference_print_fated(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after,
+                            struct difference_fate fate);
 
 #endif

@@ -13,12 +13,12 @@
 
 enum { SILENT_MS = 3000 }; /* a target that does not respond fails only after minutes */
 
-static FILE *open_scratch(struct ctl *c)
+FILE *results_open_scratch(struct ctl *c, const char *mode)
 {
     const char *dir = scratch_dir();
     char *path = (char *)ctl_text(c, "%s/orlopctl-XXXXXX", dir);
     const int fd = mkostemp(path, O_CLOEXEC);
-    FILE *file = fd < 0 || unlink(path) != 0 ? NULL : fdopen(fd, "r");
+    FILE *file = fd < 0 || unlink(path) != 0 ? NULL : fdopen(fd, mode);
 
     if (file == NULL)
         ctl_fail(CTL_IO, "cannot create a file in %s: %s; set TMPDIR to another directory", dir, strerror(errno));
@@ -56,9 +56,9 @@ void results_call(struct results *r, struct ctl *c, struct results_call call, Or
                          .shows_messages = !call.is_quiet,
                          .waiting = tell_if_due,
                          .ctx = &(struct notice){call.source, ctl_now_ms() + SILENT_MS}};
-    FILE *extracted = q.file == NULL ? NULL : open_scratch(c);
+    FILE *extracted = q.file == NULL ? NULL : results_open_scratch(c, "r");
 
-    *r = (struct results){open_scratch(c), CALL_FIRST_MOMENT, .path = q.file};
+    *r = (struct results){results_open_scratch(c, "r"), CALL_FIRST_MOMENT, .path = q.file};
     q.extract_fd = extracted == NULL ? 0 : fileno(extracted);
     if (call_into(&u, q, fileno(r->file)) != ORLOPUTL_OK)
         ctl_fail_explained(CTL_ERROR, ctl_text(c, "%s: cannot read %s%s%s", call.failure, call.source,

@@ -28,6 +28,7 @@ void results_call(struct results *r, struct ctl *c, struct results_call call, Or
 void results_open_later(struct results *r,
                         const struct results *first); /* the other state of a call with two moments */
 void results_close(struct results *r);
+FILE *results_open_scratch(struct ctl *c, const char *mode); /* a new file without a name, in $TMPDIR */
 
 const Orloputl__Result *results_next(struct results *r);        /* NULL: there is no more */
 const Orloputl__Change *results_next_change(struct results *r); /* likewise; it is also in `change` */

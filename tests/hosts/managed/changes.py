@@ -88,6 +88,7 @@ def a_deletion_is_undone_from_before_the_object_was_terminating() -> None:
 
     terminating = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
     write("/registry/namespaces/kube-system", "Namespace")
+    write("/registry/namespaces/web", "Namespace")
     backed_up(a, "tick", "1")
     for key, kind in (shop, "Namespace"), (PRICES, "ConfigMap"), (claim, "PersistentVolumeClaim"):
         write(key, kind)

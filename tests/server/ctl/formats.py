@@ -82,6 +82,6 @@ def orlopctl_prints_or_refuses_each_format():
                 expect_format(attempt(ORLOPCTL, *words, env=env) if command == "cluster list" else member.attempt(*words), name)
             else:
                 expect_refusal(attempt(ORLOPCTL, *nowhere, *command.split(), f"-w={name}", env=env), 4)
-    for flag in "--whole-cluster", "--namespace=a":
-        expect_refusal(attempt(ORLOPCTL, *nowhere, "restore", flag, "-w=json"), 4)
+    for words in ["--whole-cluster", "-w=json"], ["--namespace=a", "-w=fields"]:
+        expect_refusal(attempt(ORLOPCTL, *nowhere, "restore", *words), 4)
     expect("removed" in run(ORLOPCTL, "cluster", "remove", "a", env=env | {"ETCDCTL_WRITE_OUT": "json"}), "a variable is not ignored")

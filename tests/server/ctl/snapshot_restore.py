@@ -127,7 +127,7 @@ def an_encryption_key_that_is_out_of_use_needs_a_confirmation() -> None:
     site.etcd.put("/k/secrets/a/rotated", "k8s:enc:aescbc:v1:old2:b")
     has(site.refusal(plain, SECRET), "provider identity")
     for subject in "--namespace=shop", SECRET:
-        has(site.restore(file, subject, "--dry-run"), "encryption key k8s:enc:aescbc:v1:old")
+        has(site.restore(file, subject, "--dry-run", status=1), "encryption key k8s:enc:aescbc:v1:old")
     has(site.refusal(file, SECRET), "without --yes")
     terminal = typed(site.etcd, "restore", SECRET, f"--snapshot={file}")
     terminal.wait_for("Write 1 keys")

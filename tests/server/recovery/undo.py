@@ -1,6 +1,7 @@
 """`orlopctl restore` from a backup, and `orloputl backup log`. tests/apps/kubernetes has the same under real controllers."""
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -77,6 +78,10 @@ def has(text: str, *parts: str) -> None:
         expect(part in text, f"{part!r} is not in: {text}")
 
 
+def forerunners(plan: str) -> list[str]:
+    return re.findall(r"^\+ (\S+).*\n    note: it was deleted in the minute before", plan, re.M)
+
+
 @test
 def a_namespace_returns_in_order_and_nothing_is_overwritten() -> None:
     site = Site()
@@ -100,13 +105,13 @@ def a_namespace_returns_in_order_and_nothing_is_overwritten() -> None:
     site.delete(SHOP)
     before = site.store(old, uid="new")
 
-    has(site.restore("--namespace=shop", "--dry-run"), f"with revision {began}.", secret, f"{old} (created again)",
+    has(site.restore("--namespace=shop", "--dry-run", status=1), f"with revision {began}.", secret, f"{old}: it was created again",
         "again-1: the garbage collector would remove it")
     has(site.restore("--namespace=shop", status=1), "pass --yes")
     has(site.restore("--namespace=shoq", status=1), "no deletion of namespace shoq")
     has(site.restore("--namespace=shop", f"--rev={began}", status=1), "already being deleted")
     expect_equal(site.written(before), [], "what was written without a yes")
-    has(site.restore("--namespace=shop", "--yes", "--max-txn-ops=1", status=1), "7 of 8 objects", "could not return")
+    has(site.restore("--namespace=shop", "--yes", "--max-txn-ops=1", status=1), "7 of 8 objects", "could not be restored")
     expect_equal(site.written(before), wanted, "what was written")
     has(site.restore("--namespace=shop", "--yes", status=1), "nothing to restore")
     before = site.member.revision()
@@ -266,14 +271,15 @@ def overwrite_destroys_no_volume() -> None:
     site.store(sets + "middle", f"new {top}")
     before = site.store(claims + "owned", sets + "middle")
     words = "restore", "--namespace=shop", f"--rev={then}", "--overwrite"
-    has(site.member.attempt(*words, "--yes").stdout, "stay even with --overwrite", "data: the old claim had no volume",
-        f"top: replacing it would delete {claims}owned", "plain (created again): the garbage collector")
+    has(site.member.attempt(*words, "--yes").stdout, f"! left out {claims}data: the old claim had no volume",
+        f"top: replacing it would delete {claims}owned", "it was created again, and the garbage collector")
     expect_equal(site.written(before), [claims + "same", plain], "what was written")
 
     site.store(plain, uid="newer")
     site.delete(claims + "same")
     site.member.put(claims + "same", "k8s:enc:new")
-    has(site.member.ctl(*words, "--dry-run"), "same: replacing it could delete the new", f"plain: replacing it could delete {claims}same")
+    has(site.member.attempt(*words, "--dry-run").stdout, "same: replacing it could delete the new",
+        f"plain: replacing it could delete {claims}same")
 
 
 @test
@@ -346,9 +352,10 @@ def an_uninstall_is_found_in_a_backup_that_was_encrypted_later() -> None:
         site.member.put(release, value)
         site.delete(job, release, SHOP)
         plan = site.restore(*words)
-        has(plan, f"return as they were last:\n  {job}\n  {release}\n", "are not searched")
+        expect_equal(forerunners(plan), [job, release], plan)
+        has(plan, "are not searched")
         expect("Helm was uninstalling" not in plan, plan)
-    has(site.restore(*words, f"--rev={alive + 1}"), "Helm was uninstalling", "migrate: this Job had not finished")
+    has(site.restore(*words, f"--rev={alive + 1}"), "Helm was uninstalling", "note: this Job had not finished")
 
 
 @test
@@ -378,8 +385,21 @@ def objects_that_were_deleted_in_the_minute_before_return_as_they_were_last() ->
     site.store(SHOP, deletionTimestamp="now")
     site.delete(claim, again, updated, SHOP)
     output = site.restore("--namespace=shop", "--yes")
-    has(output, "return as they were last:\n" + "".join(f"  {key}\n" for key in (web, claim, bare, replicas)))
+    expect_equal(forerunners(output), [web, claim, bare, replicas], output)
     expect_equal(site.member.contents(), expected, "the objects")
+
+
+@test
+def of_two_deleted_services_with_one_address_only_one_returns() -> None:
+    site, first, second = Site(), "/k/services/specs/shop/first", "/k/services/specs/shop/second"
+    for key in "/k/namespaces/kube-system", SHOP:
+        site.store(key)
+    for key in first, second:
+        site.member.put(key, json.dumps({"metadata": {"uid": key}, "spec": {"clusterIP": "10.0.0.1"}}))
+        site.delete(key)
+    site.delete(SHOP)
+    has(site.restore("--namespace=shop", "--yes", status=1), "its cluster IP 10.0.0.1 was given to")
+    expect_equal(len({first, second} & set(site.member.contents())), 1, "the number of Services")
 
 
 @test
@@ -391,7 +411,7 @@ def the_objects_of_an_earlier_namespace_of_that_name_stay_deleted() -> None:
         site.store(key)
         site.delete(key, SHOP)
     plan = site.restore("--namespace=shop", "--dry-run")
-    expect(f"as they were last:\n  {second}\n" in plan and first not in plan, plan)
+    expect(forerunners(plan) == [second] and first not in plan, plan)
 
 
 @test
@@ -442,7 +462,7 @@ def compressed_objects_count_as_plain_ones_do() -> None:
     site.delete(widget, bare, owned, damaged, SHOP)
     store(CRD, spec={"versions": [{"name": "v1"}]})
     output = site.restore("--namespace=shop", "--yes", status=1)
-    has(output, f"with revision {began}.", "objects to restore have version v1beta1", f"had a controller:\n  {damaged}\n")
+    has(output, f"with revision {began}.", "objects to restore have version v1beta1", f"had a controller: {damaged}\n")
     expect("inferred" not in output, output)
     before = store(CRD, spec={"versions": [{"name": "v1beta1"}]})
     site.restore("--namespace=shop", "--yes")

@@ -164,6 +164,13 @@ static struct bytes find_cluster(struct guard *g, struct bytes key, struct bytes
     return (struct bytes){0};
 }
 
+struct bytes guard_cluster_of(struct guard *g, struct bytes key, struct bytes value)
+{
+    const struct bytes prefix = find_cluster(g, key, value);
+
+    return prefix.len > 0 && is_like_object(value) ? prefix : (struct bytes){0};
+}
+
 /* --- encryption keys -------------------------------------------------------------------------- */
 
 enum usage { NO_OBJECTS, OTHER_KEYS_ONLY, IN_USE };
@@ -303,7 +310,7 @@ void guard_check_writes(const struct guard *g)
     is_doubtful |= warn_of_bootstrap(g);
     for (size_t i = 0; i < g->uses.len / sizeof *uses; i++)
         is_doubtful |= warn_of_key(&uses[i]);
-    if (is_doubtful && !line_has(l, "dry-run") && (line_has(l, "yes") || !ctl_can_ask()))
+    if (is_doubtful && (line_has(l, "dry-run") || line_has(l, "yes") || !ctl_can_ask()))
         ctl_fail(CTL_ERROR, "nothing was changed: the API server may be unable to read these objects. Follow the "
-                            "warnings above, then repeat the command on a terminal, without --yes");
+                            "warnings above, then repeat the command on a terminal, without --yes or --dry-run");
 }

@@ -28,12 +28,13 @@ struct guard {
  * a cluster even if there is no kube-system. Borrows `past`. */
 void guard_init(struct guard *g, struct past *past, struct bytes prefix);
 void guard_deinit(struct guard *g);
+/* The prefix of the cluster, if that pair is one of its objects. Otherwise empty. */
+struct bytes guard_cluster_of(struct guard *g, struct bytes key, struct bytes value);
 /* If that object would break rule 2: the encryption key that it needs, in words. Otherwise NULL. */
 const char *guard_missing_key(struct guard *g, struct bytes key, struct bytes value);
 void guard_add_write(struct guard *g, struct bytes key, struct bytes value);
 void guard_add_delete(struct guard *g, struct bytes key, struct bytes value); /* its live value */
-/* Warns if those changes break rule 2, 3 or 4. It then ends the program, unless this is a dry run or the user will be
- * asked. */
+/* Warns if those changes break rule 2, 3 or 4. It then ends the program, unless the user will be asked. */
 void guard_check_writes(const struct guard *g);
 
 #endif

@@ -1,12 +1,17 @@
 #include "cmd/orlopctl/restore/undo/object.h"
 
 #include "base/buf.h"
+#include "base/crc32c.h"
+#include "base/encoding/text.h"
 #include "base/json/read.h"
 #include "base/json/scan.h"
 #include "cmd/orlopctl/objects/kubernetes.h"
+#include "cmd/orlopctl/objects/readable.h"
 #include "proto/wire.h"
 
-enum { META_UID = 5, META_DELETION = 9, META_OWNER = 13, OWNER_UID = 4, OWNER_CONTROLLER = 6 }; /* field numbers */
+/* Field numbers. */
+enum { META_UID = 5, META_DELETION = 9, META_OWNER = 13 };
+enum { OWNER_KIND = 1, OWNER_NAME = 3, OWNER_UID = 4, OWNER_CONTROLLER = 6 };
 
 /* Takes the bytes up to the next slash, and that slash. */
 static struct bytes take_word(struct bytes *rest)
@@ -52,7 +57,8 @@ struct bytes object_crd_name(struct arena *arena, struct bytes resource)
     const struct bytes group = take_word(&resource);
     uint8_t *name;
 
-    if (resource.len == 0 || memchr(group.data, '.', group.len) == NULL)
+    if (resource.len == 0 || memchr(group.data, '.', group.len) == NULL ||
+        bytes_eq(group, BYTES_LIT("apiextensions.k8s.io")) || bytes_eq(group, BYTES_LIT("apiregistration.k8s.io")))
         return (struct bytes){0};
     name = arena_alloc(arena, resource.len + 1 + group.len);
     memcpy(name, resource.data, resource.len);
@@ -66,6 +72,16 @@ bool object_is_any(const struct object_name *n, const char *const *resources)
     while (*resources != NULL && !bytes_eq(n->resource, bytes_str(*resources)))
         resources++;
     return *resources != NULL;
+}
+
+bool object_holds_data(const struct object_name *n)
+{
+    return object_is(n, "persistentvolumeclaims", "persistentvolumes");
+}
+
+uint64_t object_key_checksum(struct bytes key)
+{
+    return (uint64_t)key.len << 32 | crc32c_update(0, key.data, key.len);
 }
 
 bool subject_contains(const struct subject *s, const struct object_name *n)
@@ -87,12 +103,6 @@ struct json_object *object_json(struct bytes value)
     return document;
 }
 
-static void add_owner(struct arena *arena, struct buf *owners, struct bytes uid)
-{
-    uid = arena_copy(arena, uid);
-    buf_append(owners, &uid, sizeof uid);
-}
-
 static void read_protobuf(struct arena *arena, struct bytes value, struct buf *owners, struct object_meta *out)
 {
     struct bytes meta = kubernetes_field(kubernetes_body(value), 1);
@@ -102,9 +112,14 @@ static void read_protobuf(struct arena *arena, struct bytes value, struct buf *o
     out->uid = arena_copy(arena, kubernetes_field(meta, META_UID));
     out->deleting = kubernetes_field(meta, META_DELETION).len > 0;
     while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
+        struct object_owner owner;
+
         if (f.number != META_OWNER || f.kind != WIRE_BYTES)
             continue;
-        add_owner(arena, owners, kubernetes_field(f.bytes, OWNER_UID));
+        owner = (struct object_owner){arena_copy(arena, kubernetes_field(f.bytes, OWNER_UID)),
+                                      arena_copy(arena, kubernetes_field(f.bytes, OWNER_KIND)),
+                                      arena_copy(arena, kubernetes_field(f.bytes, OWNER_NAME))};
+        buf_append(owners, &owner, sizeof owner);
         out->controlled |= kubernetes_number(f.bytes, OWNER_CONTROLLER) != 0;
     }
 }
@@ -135,12 +150,20 @@ static void read_json_owners(struct arena *arena, struct json_scanner *s, struct
     struct bytes name;
 
     while (next_is(s, JSON_OBJECT, &t)) {
+        struct object_owner owner = {0};
+
         while (next_name(s, depth, &name)) {
+            struct bytes *text = bytes_eq(name, BYTES_LIT("uid"))    ? &owner.uid
+                                 : bytes_eq(name, BYTES_LIT("kind")) ? &owner.kind
+                                 : bytes_eq(name, BYTES_LIT("name")) ? &owner.name
+                                                                     : NULL;
+
             if (bytes_eq(name, BYTES_LIT("controller")))
                 out->controlled |= next_is(s, JSON_BOOL, &t) && bytes_eq(t.text, BYTES_LIT("true"));
-            else if (bytes_eq(name, BYTES_LIT("uid")) && next_is(s, JSON_STRING, &t))
-                add_owner(arena, owners, t.text);
+            else if (text != NULL && next_is(s, JSON_STRING, &t))
+                *text = arena_copy(arena, t.text);
         }
+        buf_append(owners, &owner, sizeof owner);
     }
 }
 
@@ -242,60 +265,40 @@ struct bytes object_text(struct arena *arena, struct bytes value, const struct o
     return value;
 }
 
-/* Replaces the string at `path` within field `number`. */
-static void edit_protobuf(struct bytes message, uint64_t number, const struct object_field *path, const char *text,
-                          struct buf *out)
+struct bytes object_volume_name(struct arena *arena, struct bytes claim)
 {
-    struct wire_field f;
-    const char *why;
+    static const struct object_field path[] = {{2, "spec"}, {3, "volumeName"}, {0}};
 
-    for (const uint8_t *at = message.data; message.len > 0 && wire_read_field(&message, &f, &why) == OK;
-         at = message.data) {
-        struct buf inner = {0};
-
-        if (f.number != number || f.kind != WIRE_BYTES) {
-            buf_append(out, at, (size_t)(message.data - at));
-            continue;
-        }
-        if (path->name != NULL)
-            edit_protobuf(f.bytes, path->number, path + 1, text, &inner);
-        wire_append_bytes(out, WIRE_TAG(number), path->name != NULL ? buf_bytes(&inner) : bytes_str(text));
-        buf_deinit(&inner);
-    }
+    return object_text(arena, claim, path);
 }
 
-/* Tries each place that has the old string, so that all other bytes stay as they are. */
-static void edit_json(struct arena *arena, struct bytes value, const struct object_field *path, const char *text,
-                      struct buf *out)
+static void add_address(struct arena *arena, struct buf *out, const char *kind, const struct tree *t)
 {
-    const struct bytes old = object_text(arena, value, path);
+    const char *text;
 
-    for (size_t at = 0; old.len > 0 && at + old.len <= value.len; at++) {
-        if (memcmp(value.data + at, old.data, old.len) != 0)
-            continue;
-        buf_append(out, value.data, at);
-        buf_append_str(out, text);
-        buf_append(out, value.data + at + old.len, value.len - at - old.len);
-        if (bytes_eq(object_text(arena, buf_bytes(out), path), bytes_str(text)))
-            return;
-        buf_clear(out);
-    }
+    if (t == NULL || t->text.len == 0 || bytes_eq(t->text, BYTES_LIT("None")) || bytes_eq(t->text, BYTES_LIT("0")))
+        return;
+    text = text_printf(arena, "%s %.*s", kind, (int)t->text.len, (const char *)t->text.data);
+    buf_append(out, &text, sizeof text);
 }
 
-struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
-                              const char *text)
+const char **object_addresses(struct arena *arena, struct bytes service)
 {
-    enum { MAGIC_BYTES = 4, UNKNOWN_RAW = 2 }; /* objects/kubernetes.h */
-    struct buf out = {0};
+    struct arena scratch = {0};
+    const struct tree *spec = tree_get(readable_whole(&scratch, service).tree, "spec");
+    const struct tree *ips = tree_get(spec, "clusterIPs"), *ports = tree_get(spec, "ports");
+    struct buf found = {0};
+    const char **list;
 
-    value = object_plain(arena, value);
-    if (kubernetes_is_object(value)) {
-        buf_append(&out, value.data, MAGIC_BYTES);
-        edit_protobuf(bytes_of(value.data + MAGIC_BYTES, value.len - MAGIC_BYTES), UNKNOWN_RAW, path, text, &out);
-    } else {
-        edit_json(arena, value, path, text, &out);
-    }
-    value = arena_copy(arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return value.len > 0 && bytes_eq(object_text(arena, value, path), bytes_str(text)) ? value : (struct bytes){0};
+    add_address(arena, &found, "cluster IP", tree_get(spec, "clusterIP"));
+    for (const struct tree *ip = ips == NULL ? NULL : ips->first; ip != NULL; ip = ip->next)
+        add_address(arena, &found, "cluster IP", ip);
+    for (const struct tree *port = ports == NULL ? NULL : ports->first; port != NULL; port = port->next)
+        add_address(arena, &found, "node port", tree_get(port, "nodePort"));
+    add_address(arena, &found, "node port", tree_get(spec, "healthCheckNodePort"));
+    buf_append(&found, &(const char *){NULL}, sizeof *list);
+    list = memcpy(arena_alloc(arena, found.len), found.data, found.len);
+    buf_deinit(&found);
+    arena_deinit(&scratch);
+    return list;
 }

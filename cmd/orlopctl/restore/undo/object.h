@@ -12,6 +12,7 @@
 
 #define OBJECT_NAMESPACES     "namespaces"
 #define OBJECT_CRDS           "apiextensions.k8s.io/customresourcedefinitions"
+#define OBJECT_SERVICES       "services/specs"
 #define OBJECT_KUBE_SYSTEM    OBJECT_NAMESPACES "/kube-system" /* every cluster has it */
 #define OBJECT_DEFAULT_PREFIX "/registry/"
 
@@ -22,17 +23,24 @@ struct object_name { /* borrows from the key; all empty if that is no object's *
 struct object_name object_name_of(struct bytes prefix, struct bytes key);
 /* For the key of the namespace kube-system, the prefix of its cluster. Otherwise empty. Borrows. */
 struct bytes object_cluster_prefix(struct bytes key);
-/* "<plural>.<group>" for the resource "<group>/<plural>". Otherwise empty. */
+/* "<plural>.<group>" for the resource "<group>/<plural>". Otherwise empty, also for CRDs and APIServices. */
 struct bytes object_crd_name(struct arena *arena, struct bytes resource);
 /* Whether its resource is one of these, which end with NULL. */
 bool object_is_any(const struct object_name *n, const char *const *resources);
 #define object_is(n, ...) object_is_any(n, (const char *const[]){__VA_ARGS__, NULL})
 
+bool object_holds_data(const struct object_name *n); /* a claim or a volume */
+uint64_t object_key_checksum(struct bytes key);      /* never 0 */
+
 struct json_object *object_json(struct bytes value); /* as json_read_large() */
+
+struct object_owner {
+    struct bytes uid, kind, name;
+};
 
 struct object_meta { /* all zero if the value is opaque */
     struct bytes uid;
-    struct bytes *owners; /* their UIDs */
+    struct object_owner *owners;
     size_t owner_count;
     bool readable;
     bool controlled; /* an owner is its controller */
@@ -52,9 +60,9 @@ struct object_field { /* in protobuf and in JSON; the numbers are those of the s
 };
 /* The string at a path that ends with a zeroed field. Empty if it is missing, or the value is opaque. Copies. */
 struct bytes object_text(struct arena *arena, struct bytes value, const struct object_field *path);
-/* The value with another string at that path, which must exist. It is not compressed. Empty if it cannot be changed. */
-struct bytes object_with_text(struct arena *arena, struct bytes value, const struct object_field *path,
-                              const char *text);
+struct bytes object_volume_name(struct arena *arena, struct bytes claim); /* likewise */
+/* Those of a Service that no other may have: "cluster IP 10.0.0.5", "node port 30080". The list ends with NULL. */
+const char **object_addresses(struct arena *arena, struct bytes service);
 
 /* The namespace or CRD whose deletion is undone. */
 struct subject {

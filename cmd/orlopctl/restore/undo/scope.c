@@ -30,7 +30,7 @@ static void add_pair(struct scope *s, const struct orlop_kv *kv, struct arena *s
     buf_append(&s->uids, &uid, sizeof uid);
     s->count++;
     for (size_t i = 0; i < meta.owner_count; i++)
-        buf_append(references, &(struct reference){fingerprint(meta.owners[i]), uid}, sizeof(struct reference));
+        buf_append(references, &(struct reference){fingerprint(meta.owners[i].uid), uid}, sizeof(struct reference));
     if (!subject_covers(s->subject, ctl_from(kv->key), &name))
         return;
     if (uid != 0)

@@ -1,6 +1,5 @@
 #include "cmd/orlopctl/restore/undo/versions.h"
 
-#include "base/crc32c.h"
 #include "base/encoding/printable.h"
 #include "base/encoding/text.h"
 #include "base/json/read.h"
@@ -19,12 +18,6 @@ struct written_crd {
     struct bytes prefix, key, value;
 };
 
-/* Never 0. */
-static uint64_t checksum(struct bytes key)
-{
-    return (uint64_t)key.len << 32 | crc32c_update(0, key.data, key.len);
-}
-
 /* "v1" of "example.com/v1". Empty if the value is opaque. */
 static struct bytes version_of(struct arena *arena, struct bytes value)
 {
@@ -36,7 +29,7 @@ static struct bytes version_of(struct arena *arena, struct bytes value)
 }
 
 /* For an object whose version cannot be read although it is not encrypted, the name of its encoding. Otherwise NULL.
- * Protobuf is that of the built-in resources whose keys look like those of custom ones, such as APIServices. */
+ * No custom resource is protobuf: that is a resource of an aggregated API server, whose keys look the same. */
 static const char *unknown_encoding(struct arena *arena, struct bytes value, struct bytes version)
 {
     const struct bytes plain = version.len > 0 ? value : object_plain(arena, value);
@@ -90,7 +83,7 @@ void versions_add_change(struct versions *v, struct bytes prefix, struct bytes k
         const char *crd_key = text_printf(&scratch, "%.*s" OBJECT_CRDS "/%.*s", TEXT(prefix), TEXT(crd));
         const struct bytes version = version_of(&scratch, value);
 
-        u64_map_set_number(&v->changed, checksum(key), 1);
+        u64_map_set_number(&v->changed, object_key_checksum(key), 1);
         if (value.len > 0)
             add_use(v, (struct version_use){bytes_str(crd_key), version, unknown_encoding(&scratch, value, version)});
     }
@@ -207,7 +200,7 @@ static bool warn_of_crd(const struct versions *v, const struct written_crd *writ
         const char *encoding = unknown_encoding(&scratch, ctl_from(kv->value), version);
 
         is_lacking = (encoding != NULL || lacks(crd, version)) &&
-                     u64_map_get_number(&v->changed, checksum(ctl_from(kv->key))) == 0;
+                     u64_map_get_number(&v->changed, object_key_checksum(ctl_from(kv->key))) == 0;
         if (is_lacking && encoding != NULL)
             warn_of_encoding("live objects", name, encoding);
         else if (is_lacking)

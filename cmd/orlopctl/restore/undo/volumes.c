@@ -4,20 +4,20 @@
 
 #include "cmd/orlopctl/commands.h"
 #include "cmd/orlopctl/restore/undo/plan.h"
+#include "cmd/orlopctl/restore/undo/splice.h"
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
 
-static const struct object_field claim_volume[] = {{2, "spec"}, {3, "volumeName"}, {0}};
 static const struct object_field volume_holder[] = {{2, "spec"}, {4, "claimRef"}, {4, "uid"}, {0}};
 static const struct object_field volume_policy[] = {{2, "spec"}, {5, "persistentVolumeReclaimPolicy"}, {0}};
 
 struct volume {
     struct bytes key, value;
     struct object_meta meta;
-    int64_t mod_revision; /* 0: it does not exist */
+    int64_t mod_revision; /* 0: it does not exist; -1: the plan creates it */
 };
 
-void plan_read_volumes(struct plan *p)
+static void read_volumes(struct plan *p)
 {
     const struct bytes prefix = plan_key(p, "persistentvolumes", BYTES_LIT(""));
     struct arena *arena = &p->c->arena;
@@ -33,6 +33,7 @@ void plan_read_volumes(struct plan *p)
         buf_append(&p->volumes, &v, sizeof v);
     }
     pieces_close(&pieces);
+    p->knows_volumes = true;
 }
 
 static int by_key(const void *left, const void *right)
@@ -42,27 +43,31 @@ static int by_key(const void *left, const void *right)
     return bytes_cmp(a->key, b->key);
 }
 
-static struct volume find_volume(const struct plan *p, struct bytes name)
+static struct volume find_volume(struct plan *p, struct bytes name)
 {
     struct volume v = {.key = plan_key(p, "persistentvolumes", name)};
-    const size_t count = p->volumes.len / sizeof v;
-    const struct volume *found = count == 0 ? NULL : bsearch(&v, p->volumes.data, count, sizeof v, by_key);
+    const struct plan_object *planned = plan_find(p, v.key);
+    const struct volume *found;
 
-    if (found != NULL) {
+    if (!p->knows_volumes)
+        read_volumes(p);
+    found = p->volumes.len == 0 ? NULL : bsearch(&v, p->volumes.data, p->volumes.len / sizeof v, sizeof v, by_key);
+    if (found != NULL)
         v = *found;
-        v.meta = object_meta_of(&p->c->arena, v.value);
-    }
+    else if (planned != NULL && planned->fate == FATE_WRITE && planned->then.exists)
+        v = (struct volume){.key = planned->key, .value = plan_read(p, &planned->then), .mod_revision = -1};
+    v.meta = object_meta_of(&p->scratch, v.value);
     return v;
 }
 
-struct bytes plan_volume_name(const struct plan *p, struct bytes claim)
+static struct bytes volume_name(struct plan *p, const struct plan_version *claim)
 {
-    return object_text(&p->c->arena, claim, claim_volume);
+    return object_volume_name(&p->scratch, plan_read(p, claim));
 }
 
-const char *plan_volume_loss(const struct plan *p, const struct plan_object *claim)
+const char *plan_volume_loss(struct plan *p, const struct plan_object *claim)
 {
-    const struct bytes name = plan_volume_name(p, claim->value);
+    const struct bytes name = volume_name(p, &claim->then);
     struct bytes holder;
     struct volume v;
 
@@ -71,22 +76,22 @@ const char *plan_volume_loss(const struct plan *p, const struct plan_object *cla
     v = find_volume(p, name);
     if (v.mod_revision == 0 || v.meta.deleting)
         return ctl_text(p->c, "volume %.*s was deleted, and this backup does not hold its data", TEXT(name));
-    holder = object_text(&p->c->arena, v.value, volume_holder);
-    return holder.len == 0 || bytes_eq(holder, claim->meta.uid)
+    holder = object_text(&p->scratch, v.value, volume_holder);
+    return holder.len == 0 || bytes_eq(holder, claim->then.meta.uid)
                ? NULL
                : ctl_text(p->c, "volume %.*s now belongs to another claim", TEXT(name));
 }
 
-static const char *old_volume_obstacle(const struct plan *p, const struct plan_object *claim)
+static const char *old_volume_obstacle(struct plan *p, const struct plan_object *claim)
 {
-    const struct bytes name = plan_volume_name(p, claim->value);
+    const struct bytes name = volume_name(p, &claim->then);
     const char *loss = plan_volume_loss(p, claim);
 
     if (name.len == 0)
         return "the old claim had no volume";
     if (loss != NULL)
         return ctl_text(p->c, "the old claim's %s", loss);
-    if (!bytes_eq(object_text(&p->c->arena, find_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
+    if (!bytes_eq(object_text(&p->scratch, find_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
         return ctl_text(p->c,
                         "the old claim's volume %.*s is encrypted, or lacks the policy Retain, so it may "
                         "be deleted at any time",
@@ -94,27 +99,31 @@ static const char *old_volume_obstacle(const struct plan *p, const struct plan_o
     return NULL;
 }
 
-const char *plan_claim_obstacle(const struct plan *p, struct plan_object *claim)
+const char *plan_claim_obstacle(struct plan *p, struct plan_object *claim)
 {
     static const char opaque[] =
         "replacing it could delete the new volume with its data. To get the old object, delete this one first";
     struct volume v = {0};
+    struct bytes new_name;
     const char *obstacle;
+    struct splice s;
 
-    if (!object_is(&claim->name, "persistentvolumeclaims") || !claim->meta.readable || !claim->now.meta.readable ||
-        claim->meta.deleting)
+    if (!object_is(&claim->name, "persistentvolumeclaims") || !claim->then.meta.readable || !claim->now.meta.readable ||
+        claim->then.meta.deleting)
         return opaque;
     if (claim->volume.checked)
         return NULL;
     obstacle = old_volume_obstacle(p, claim);
     if (obstacle != NULL)
         return obstacle;
-    if (claim->now.volume_name.len > 0 && !bytes_eq(claim->now.volume_name, plan_volume_name(p, claim->value)))
-        v = find_volume(p, claim->now.volume_name);
-    if (v.mod_revision != 0) {
-        claim->volume.retained = object_with_text(&p->c->arena, v.value, volume_policy, "Retain");
-        if (claim->volume.retained.len == 0 || v.meta.deleting)
+    new_name = volume_name(p, &claim->now);
+    if (new_name.len > 0 && !bytes_eq(new_name, volume_name(p, &claim->then)))
+        v = find_volume(p, new_name);
+    if (v.mod_revision > 0) {
+        if (!splice_open(&s, &p->scratch, v.value) || !s.is_known || v.meta.deleting)
             return opaque;
+        splice_set_text(&s, (struct splice_path){"spec", "persistentVolumeReclaimPolicy"}, "Retain");
+        claim->volume.retained = arena_copy(&p->c->arena, splice_value(&s));
         claim->volume.key = v.key;
         claim->volume.mod_revision = v.mod_revision;
     }
@@ -143,7 +152,7 @@ static void retain(const struct plan *p, const struct plan_object *claim)
 
 void plan_retain_volumes(const struct plan *p)
 {
-    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++)
-        if (o->volume.checked && line_has(&p->c->line, "overwrite"))
+    PLAN_EACH(o, p)
+        if (o->volume.checked && o->fate == FATE_WRITE)
             retain(p, o);
 }

@@ -58,7 +58,8 @@ spec: {volumeName: %[1]s, accessModes: [ReadWriteOnce], resources: {requests: {s
 
 type undoTest struct {
 	*T
-	target string
+	target       string
+	keepsHistory bool
 }
 
 func (t undoTest) fill(namespace string) {
@@ -91,7 +92,7 @@ func (t undoTest) undo(flags ...string) string {
 	})
 	out, err := testlib.Command(filepath.Join(filepath.Dir(options.server), "orlopctl"), append([]string{"restore", "--yes",
 		"--endpoints=" + t.store.urls(), "--backup-target=" + t.target}, flags...)...).CombinedOutput()
-	if incomplete := strings.Contains(string(out), "These cannot be restored"); (err != nil) != incomplete {
+	if incomplete := strings.Contains(string(out), "! left out "); (err != nil) != incomplete {
 		t.fail("orlopctl restore %s: %v: %s", flags, err, out)
 	}
 	return string(out)
@@ -112,7 +113,11 @@ func (t undoTest) startOn(store *datastore, encryption string) {
 	t.encrypted, t.sharesRevisions = true, true
 	t.must(writeFile(t.file("encryption.yaml"), strings.Replace(encryptionConfig, "[secrets]", encryption, 1)))
 	t.must(store.start())
-	t.must(t.startAPIServerOn(append(t.apiserverArgs(), "--etcd-prefix="+undoPrefix, "--etcd-compaction-interval=3s")))
+	compaction := "--etcd-compaction-interval=3s"
+	if t.keepsHistory {
+		compaction = "--etcd-compaction-interval=0"
+	}
+	t.must(t.startAPIServerOn(append(t.apiserverArgs(), "--etcd-prefix="+undoPrefix, compaction)))
 	t.must(t.startControllers())
 	t.kubelets, err = startKubelets(t.admin, nodeNames...)
 	t.must(err)
@@ -151,7 +156,7 @@ func (t undoTest) undoCRD(readable bool) {
 	out := t.undo("--crd=widgets.example.com")
 	for _, line := range strings.Split(out, "\n") {
 		if key, _, listed := strings.Cut(line, ": it was deleted too"); listed && !readable {
-			t.undo(strings.TrimSpace(key), "--only-missing", "--rev="+regexp.MustCompile(`from revision (\d+)`).FindStringSubmatch(out)[1])
+			t.undo(strings.TrimPrefix(key, "! left out "), "--only-missing", "--rev="+regexp.MustCompile(`from revision (\d+)`).FindStringSubmatch(out)[1])
 		}
 	}
 	t.field(t.path("example.com/v1", "widgets", "first"), "metadata.name", "first")
@@ -178,7 +183,7 @@ func (t undoTest) undoStuck() {
 
 // runUndo runs its steps while the controllers run. No process may end meanwhile.
 func runUndo(plain *T, encryption string, steps func(undoTest)) {
-	t := undoTest{plain, "file://" + filepath.Join(plain.own, "backup")}
+	t := undoTest{T: plain, target: "file://" + filepath.Join(plain.own, "backup")}
 	defer func() { t.cluster.stop() }()
 	t.start(encryption)
 	t.fill("shop-2")
