@@ -132,6 +132,7 @@ var alone = []test{
 	{"undo", testUndo, true},
 	{"undo-all-encrypted", testUndoAllEncrypted, false},
 	{"undo-from-snapshot", testUndoFromSnapshot, true},
+	{"undo-random", testUndoRandom, true},
 	{"undo-reinstalled", testUndoReinstalled, false},
 	{"undo-stuck", testUndoStuck, false},
 }
