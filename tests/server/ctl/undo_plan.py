@@ -212,7 +212,8 @@ def a_plan_in_json_has_each_fate_and_skips_what_a_new_pod_gets() -> None:
     c.store(edited, data={})
     c.store(WIDGET)
     done = c.member.attempt("restore", "--namespace=shop", then, "--yes", "-w=jsonl", "--max-txn-ops=1")
-    lines = {(line.get("after") or line["before"])["key"]: (line["type"], line["fate"]) for line in map(json.loads, done.stdout.splitlines())}
+    lines = {(line.get("after") or line["before"])["key"]: (line["type"], line["fate"])
+             for line in map(json.loads, done.stdout.splitlines())}
     expect_equal(lines, dict.fromkeys((web, account, token), ("added", "write")) |
                  {claim: ("added", "left out"), edited: ("changed", "stays"), WIDGET: ("removed", "stays")}, "the plan")
     first, second = (json.loads(c.member.ctl("dump", name))["mod_revision"] for name in (account, token))
@@ -243,7 +244,8 @@ def a_large_plan_keeps_its_values_out_of_memory() -> None:
     c, scratch, names = Cluster(), folder(), [key("configmaps", f"{i:03}") for i in range(150)]
     for batch in names[:75], names[75:]:
         c.member.ctl("load", stdin="".join(
-            json.dumps({"key": name, "value": json.dumps({"metadata": {"uid": name}, "data": name[-3:] * 330_000})}) + "\n" for name in batch))
+            json.dumps({"key": name, "value": json.dumps({"metadata": {"uid": name}, "data": name[-3:] * 330_000})}) + "\n"
+            for name in batch))
     then = f"--rev={c.member.revision()}"
     c.member.ctl("del", "/registry/configmaps/", "--prefix")
     process = spawn("sh", "-c", 'ulimit -d 100000 && exec "$@" >/dev/null', "sh", ORLOPCTL, f"--endpoints={c.member.url}", "restore",
