@@ -33,6 +33,7 @@ storage_sources = files(
     'kv/kv_history.c',
     'kv/kv_lease.c',
     'kv/kv_load.c',
+    'kv/kv_memory_only.c',
     'snapshot/kv_manifest.c',
     'kv/kv_origin.c',
     'kv/kv_overlay.c',

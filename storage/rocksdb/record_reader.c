@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
+#include "storage/kv/kv_memory_only.h"
 
 enum {
     ADMIT_ONE_IN = 8, /* of the blocks that are read again while the cache is full */
@@ -279,6 +280,8 @@ static struct record_block *block_in(struct record_reader *r, struct file *f, st
         b->used = true;
         return block_ref(b);
     }
+    if (kv_memory_only_is_on())
+        return NULL;
     pthread_mutex_unlock(&r->lock);
     b = read_block(&f->index, number, read_bytes);
     pthread_mutex_lock(&r->lock);
@@ -296,7 +299,7 @@ static struct record_block *block_of(struct record_reader *r, struct record_posi
     f = file_of(r, at);
     if (f != NULL) {
         f->refs++;
-        if (f->state == FILE_CLOSED)
+        if (f->state == FILE_CLOSED && !kv_memory_only_is_on())
             open_file(r, f);
         if (f->state == FILE_OPEN)
             b = block_in(r, f, at, read_bytes);

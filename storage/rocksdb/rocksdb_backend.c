@@ -34,6 +34,7 @@
 #include "base/os/descriptors.h"
 #include "base/os/thread.h"
 #include "storage/disk/dir_files.h"
+#include "storage/kv/kv_memory_only.h"
 #include "storage/rocksdb/record_reader.h"
 
 enum {
@@ -52,6 +53,7 @@ enum {
     /* RocksDB's default of 1 MiB is mapped, faulted in and unmapped for every file. */
     FILE_BUFFER_BYTES = 128 << 10,
     JOIN_BYTES_MAX = 8 << 10, /* up to here one memcpy is cheaper than RocksDB's gathered put */
+    READ_TIER_BLOCK_CACHE = 1,
     READ_TIER_PERSISTED = 2,
     /* RocksDB's info log (member/kv/LOG) gets only its header. It is the only file whose failed write RocksDB does not
      * survive: the next line trips an assertion in file/writable_file_writer.h (7.8.3), and a full disk causes both.
@@ -77,6 +79,12 @@ struct kv_batch {
 
 /* --- errors -------------------------------------------------------------------------------------------- */
 
+/* RocksDB's status for a read that needs a file, and may not read one. */
+static bool needs_file(const char *text)
+{
+    return kv_memory_only_is_on() && strstr(text, "Result incomplete") == text;
+}
+
 /* Takes `text`, which may be NULL: then OK. */
 err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *text)
 {
@@ -84,7 +92,7 @@ err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *
 
     if (text == NULL)
         return OK;
-    err = kv_faults_note(&b->faults, doing, text);
+    err = needs_file(text) ? ERR_BUSY : kv_faults_note(&b->faults, doing, text);
     rocksdb_free(text);
     return err;
 }
@@ -113,6 +121,14 @@ rocksdb_readoptions_t *kv_rocksdb_read_options_new(void)
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
 
     rocksdb_readoptions_set_ignore_range_deletions(o, 1);
+    return o;
+}
+
+rocksdb_readoptions_t *kv_rocksdb_memory_options_new(void)
+{
+    rocksdb_readoptions_t *o = kv_rocksdb_read_options_new();
+
+    rocksdb_readoptions_set_read_tier(o, READ_TIER_BLOCK_CACHE);
     return o;
 }
 
@@ -318,6 +334,14 @@ static err_t write_batch(struct kv_backend *base, struct kv_batch *w)
 
 /* --- point reads and snapshots ------------------------------------------------------------------------- */
 
+static struct bytes slice_bytes(const rocksdb_pinnableslice_t *slice)
+{
+    size_t len;
+    const char *data = rocksdb_pinnableslice_value(slice, &len);
+
+    return bytes_of(data, len);
+}
+
 static err_t get_once(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
                       rocksdb_pinnableslice_t **out)
 {
@@ -333,6 +357,11 @@ static err_t get_once(struct rocksdb_backend *b, const rocksdb_readoptions_t *op
         return kv_rocksdb_take_error(b, "get", text);
     if (slice == NULL)
         return ERR_NOT_FOUND;
+    /* For a file that is not open, RocksDB 7.8.3 reports no error but an empty value, which stands for "may exist". */
+    if (slice_bytes(slice).len == 0 && kv_memory_only_is_on()) {
+        rocksdb_pinnableslice_destroy(slice);
+        return ERR_BUSY;
+    }
     *out = slice;
     return OK;
 }
@@ -347,14 +376,6 @@ static err_t get_pinned(struct rocksdb_backend *b, const rocksdb_readoptions_t *
         err = known == OK ? get_once(b, options, family, key, out) : known;
     }
     return err;
-}
-
-static struct bytes slice_bytes(const rocksdb_pinnableslice_t *slice)
-{
-    size_t len;
-    const char *data = rocksdb_pinnableslice_value(slice, &len);
-
-    return bytes_of(data, len);
 }
 
 err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
@@ -372,7 +393,9 @@ err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t
 
 static const rocksdb_readoptions_t *options_of(const struct rocksdb_backend *b, const struct kv_snapshot *snap)
 {
-    return snap != NULL ? snap->read_options : b->read_options;
+    if (snap == NULL)
+        return b->read_options;
+    return kv_memory_only_is_on() ? snap->memory_options : snap->read_options;
 }
 
 static err_t get(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
@@ -417,9 +440,11 @@ static struct kv_snapshot *snapshot(struct kv_backend *base)
     if (s == NULL) {
         s = mem_zalloc(sizeof *s);
         s->read_options = kv_rocksdb_read_options_new();
+        s->memory_options = kv_rocksdb_memory_options_new();
     }
     s->snapshot = rocksdb_create_snapshot(b->db);
     rocksdb_readoptions_set_snapshot(s->read_options, s->snapshot);
+    rocksdb_readoptions_set_snapshot(s->memory_options, s->snapshot);
     return s;
 }
 
@@ -428,6 +453,7 @@ static void snapshot_destroy(struct kv_snapshot *s)
     if (s == NULL)
         return;
     rocksdb_readoptions_destroy(s->read_options);
+    rocksdb_readoptions_destroy(s->memory_options);
     mem_free(s);
 }
 

@@ -2,6 +2,7 @@
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include "base/mem.h"
+#include "storage/kv/kv_memory_only.h"
 
 enum { COUNT_READS = rocksdb_enable_count /* otherwise kv_blocks_of_thread() does not advance */ };
 enum { READ_AHEAD_BYTES = 64 << 10 }; /* of a long pass, for each file that it reads: one pread() for many blocks */
@@ -43,7 +44,7 @@ struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct k
     i->nexts_before = nexts;
     i->fills_cache = fill_cache;
     i->family = family;
-    i->read_options = kv_rocksdb_read_options_new();
+    i->read_options = kv_memory_only_is_on() ? kv_rocksdb_memory_options_new() : kv_rocksdb_read_options_new();
     rocksdb_readoptions_set_fill_cache(i->read_options, fill_cache);
     if (!fill_cache)
         rocksdb_readoptions_set_readahead_size(i->read_options, READ_AHEAD_BYTES);

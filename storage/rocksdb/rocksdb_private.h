@@ -105,7 +105,7 @@ struct rocksdb_backend {
 
 struct kv_snapshot {
     const rocksdb_snapshot_t *snapshot;
-    rocksdb_readoptions_t *read_options;
+    rocksdb_readoptions_t *read_options, *memory_options; /* the second for kv_memory_only.h */
 };
 
 static inline struct rocksdb_backend *kv_rocksdb_self(struct kv_backend *b)
@@ -138,6 +138,7 @@ static inline struct bytes kv_rocksdb_last_key(const rocksdb_livefiles_t *files,
 MUST_CHECK err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *text);
 void kv_rocksdb_count_nothing(void);
 rocksdb_readoptions_t *kv_rocksdb_read_options_new(void);
+rocksdb_readoptions_t *kv_rocksdb_memory_options_new(void); /* a read that needs a file gives ERR_BUSY */
 MUST_CHECK err_t kv_rocksdb_check_path(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family,
                                      struct bytes key, struct buf *value);
