@@ -1,2 +1,2 @@
 # Part of the rpc library and of the cluster simulator.
-publisher_sources = files('publisher.c', 'read_state.c')
+publisher_sources = files('kept_views.c', 'publisher.c', 'read_state.c')

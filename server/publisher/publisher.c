@@ -19,11 +19,13 @@ void publisher_init(struct publisher *p)
 {
     *p = (struct publisher){0};
     pthread_mutex_init(&p->lock, NULL);
+    kept_views_init(&p->kept);
 }
 
 void publisher_deinit(struct publisher *p)
 {
     assert(p->newest == NULL);
+    kept_views_deinit(&p->kept);
     pthread_mutex_destroy(&p->lock);
 }
 
@@ -97,7 +99,15 @@ void publisher_detach(struct publisher *p)
     for (size_t i = 0; i < PUBLISHER_SLOTS; i++)
         while (atomic_load(&p->slots[i].readers_and_hits) % HIT > 0)
             nanosleep(&(struct timespec){.tv_nsec = DETACH_POLL_NS}, NULL);
+    kept_views_drop_before(&p->kept, INT64_MAX);
     p->source = (struct publisher_source){0};
+}
+
+static void limit_kept_views(struct publisher *p, struct node *node)
+{
+    kept_views_drop_stalled(&p->kept, node_clock_ns(node));
+    if (node_disk(node).level >= DISK_FULL)
+        kept_views_drop_before(&p->kept, kv_view_compact_rev(node_view(node)));
 }
 
 /* The main loop is the only writer of `newest`, so it reads the pointer without the mutex. */
@@ -107,6 +117,8 @@ bool publisher_update(struct publisher *p, bool stopping)
     const bool serves = node != NULL && !stopping && node_is_ready(node) && !node_is_learner(node);
     const bool leaderless = serves && node_leaderless_ms(node) > p->source.leaderless_ms;
 
+    if (node != NULL && p->kept.count > 0)
+        limit_kept_views(p, node);
     if (p->newest == NULL ? !serves : serves && read_state_is_current(p->newest, node, leaderless))
         return false;
     replace(p, serves ? read_state_new(node, leaderless) : NULL);

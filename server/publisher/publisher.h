@@ -14,7 +14,9 @@
 #include <pthread.h>
 
 #include "server/apply/range.h"
+#include "server/publisher/kept_views.h"
 #include "server/publisher/read_state.h"
+#include "storage/kv/kv_memory_only.h"
 #include "storage/kv/kv_store.h"
 
 enum { PUBLISHER_SLOTS = 64 };
@@ -31,6 +33,7 @@ struct publisher {
     struct publisher_source source; /* zeroed while detached */
     pthread_mutex_t lock;
     struct read_state *newest; /* a reference; NULL: all reads go to the main loop */
+    struct kept_views kept;    /* add and use one only during a publisher_read */
 
     /* The seqlock counter: odd while a write is in progress. Its even values number the states. */
     _Atomic uint64_t sequence;
@@ -54,7 +57,7 @@ void publisher_deinit(struct publisher *p); /* detached */
 
 /* A publisher may outlive its node: an embedded server attaches a new one after a restart. */
 void publisher_attach(struct publisher *p, const struct publisher_source *source);
-/* Withdraws the state and waits for the gets in progress. The I/O loops must have stopped. */
+/* Withdraws the state and the kept views, and waits for the gets in progress. The I/O loops must have stopped. */
 void publisher_detach(struct publisher *p);
 
 /* Publishes the node's state, or none if the member is not ready, a learner or stopping. True: that changed something. */
@@ -66,7 +69,8 @@ bool publisher_update(struct publisher *p, bool stopping);
 void publisher_refresh(struct publisher *p, struct read_state **held, uint64_t *sequence);
 
 /* A linearizable kv_view_get() of the newest state. It checks no permissions, so with authentication on it serves only `as_root`:
- * the program that embeds the server. ERR_BUSY: send the request to the main loop, as every member of a cluster must. */
+ * the program that embeds the server. ERR_BUSY: send the request to the main loop, as every member of a cluster must, and
+ * as kv_memory_only_set() may cause. */
 MUST_CHECK err_t publisher_get(struct publisher *p, bool as_root, struct bytes key, int64_t rev, struct arena *arena,
                                struct wire_header *header, struct kv_pair *out);
 

@@ -8,6 +8,7 @@ else
 endif
 
 fake_history_dep = declare_dependency(sources: 'support/fake_history.c', dependencies: watch_dep)
+kept_views_dep = declare_dependency(sources: files('../../server/publisher/kept_views.c'))
 
 # These replace the same files of the node's library.
 key_lease_mutants_dep = declare_dependency(compile_args: '-DMUTATIONS',
@@ -96,6 +97,8 @@ unit_tests = [
     ['storage/kv/kv_upkeep_test.c', [fake_dep]],
     ['storage/kv/kv_visit_test.c', [fake_dep]],
     ['storage/rocksdb/record_reader_test.c', [storage_dep]],
+    ['storage/rocksdb/kv_memory_only_test.c', [storage_dep]],
+    ['server/publisher/kept_views_test.c', [fake_dep, kept_views_dep]],
     ['storage/rocksdb/kv_table_blocks_test.c', [storage_dep]],
     ['server/apply/member_apply_test.c', [node_dep, fake_dep]],
     ['server/apply/bootstrap_test.c', [node_dep, fake_dep]],
