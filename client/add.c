@@ -14,7 +14,7 @@
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "client/add_pace.h"
-#include "client/orlop_private.h"
+#include "client/local_get.h"
 
 enum {
     IDLE_COUNTERS_MAX = 64, /* are kept for their pace */
@@ -295,6 +295,14 @@ static bool parse_decimal(struct orlop_bytes text, int64_t *out)
     return text.len > first;
 }
 
+static void note_value(struct counter *k, const struct orlop_reply *reply)
+{
+    k->value = 0;
+    k->mod_revision = reply->kv_count > 0 ? reply->kvs[0].mod_revision : 0;
+    k->is_integer = reply->kv_count == 0 || parse_decimal(without_newline(reply->kvs[0].value), &k->value);
+    k->has_lease = reply->kv_count > 0 && reply->kvs[0].lease != 0;
+}
+
 static void was_read(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
 {
     struct counter *k = ctx;
@@ -303,10 +311,7 @@ static void was_read(void *ctx, struct orlop_stream *part, struct orlop_reply *r
     (void)part;
     stop_part(k);
     if (is_read) {
-        k->value = 0;
-        k->mod_revision = reply->kv_count > 0 ? reply->kvs[0].mod_revision : 0;
-        k->is_integer = reply->kv_count == 0 || parse_decimal(without_newline(reply->kvs[0].value), &k->value);
-        k->has_lease = reply->kv_count > 0 && reply->kvs[0].lease != 0;
+        note_value(k, reply);
         dissolve_batch(k);
     } else {
         reply = reply_before_write(reply);
@@ -314,6 +319,21 @@ static void was_read(void *ctx, struct orlop_stream *part, struct orlop_reply *r
     }
     orlop_reply_free(reply);
     go_on(k, is_read);
+}
+
+static void read_and_swap(struct counter *k)
+{
+    struct orlop_request *get = orlop_get(k->client, key_of(k));
+    struct orlop_reply *cached = local_get_cached(get);
+
+    if (cached == NULL) {
+        begin_part(k, get, was_read);
+        return;
+    }
+    note_value(k, cached);
+    orlop_reply_free(cached);
+    orlop_request_free(get);
+    swap(k);
 }
 
 static void has_rested(struct client_timer *t)
@@ -342,7 +362,7 @@ static void go_on(struct counter *k, bool knows_value)
     else if (knows_value)
         swap(k);
     else
-        begin_part(k, orlop_get(k->client, key_of(k)), was_read);
+        read_and_swap(k);
 }
 
 /* --- one add ---------------------------------------------------------------------------------- */
@@ -393,7 +413,12 @@ static void start(struct orlop_stream *s)
     s->timer.due = time_out;
     if (s->deadline_ms != 0)
         client_timer_set(s->client->loop, &s->timer, s->deadline_ms);
-    if (k->part == NULL && !client_timer_is_set(&k->rest))
+    if (k->part != NULL || client_timer_is_set(&k->rest))
+        return;
+    /* A read on this thread takes no time, in which the other adds of the loop's iteration could join the swap. */
+    if (s->client->own_loop && s->client->transport->get != NULL)
+        rest_until(k, client_now_ms());
+    else
         go_on(k, false);
 }
 

@@ -121,6 +121,7 @@ void orlop_notify(struct orlop_stream *s, void (*changed)(void *ctx), void *ctx)
         s->changed = changed;
         s->ctx = ctx;
         need_thread_for(s);
+        list_wake_reader(s);
     }
     pthread_mutex_unlock(&c->lock);
 }
@@ -137,6 +138,7 @@ int orlop_stream_fd(struct orlop_stream *s)
         s->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     fd = s->event_fd;
     need_thread_for(s);
+    list_wake_reader(s);
     pthread_mutex_unlock(&c->lock);
     return fd;
 }

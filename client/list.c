@@ -6,13 +6,18 @@
  * may be lost, and a server ends a stream that is read too slowly. Only an order by key can be cut: a get with
  * another one has one answer.
  *
+ * A reader that waits for the first piece of an embedded store also reads the others on its own thread, each when it asks for
+ * it. For an event loop the member sends them: the loop then runs its other tasks between two pieces, and a compaction cannot
+ * overtake the scan before it meets a piece that is not in memory.
+ *
  * A server sizes a piece by its number of pairs, so large values after small ones can make it huge. Such a piece is
  * refused before it is received, and asked for again in smaller ones.
  *
  * A later call may reach another store that has the same revision. Its cluster ID shows that, or the number of pairs. */
 #include "base/min.h"
 #include "base/status.h"
-#include "client/orlop_private.h"
+#include "client/local_get.h"
+#include "client/turns.h"
 #include "proto/wire.h"
 
 enum {
@@ -29,8 +34,9 @@ struct pieces {
     int64_t count, page;
     int64_t cluster_id, received;
     bool whole, no_stream, streaming;
-    bool more;     /* the last piece was not the last */
-    bool advanced; /* the last call has brought pairs */
+    bool is_reading; /* a thread is in read_page() */
+    bool more;       /* the last piece was not the last */
+    bool advanced;   /* the last call has brought pairs */
     struct orlop_stream *stream;
     struct client_timer overdue; /* set while the reader waits */
     struct orlop_reply *failure; /* of the last attempt since a piece came; NULL: none */
@@ -266,21 +272,22 @@ static void message(struct orlop_stream *s, struct bytes m)
         run_end(s, reply);
 }
 
-/* The first piece was read on the caller's thread. */
-static void accept_head(struct orlop_stream *s)
+/* Takes a piece that was read on the caller's thread. */
+static void accept_local(struct orlop_stream *s, struct orlop_reply *piece)
 {
     const struct pieces *p = s->state;
-    struct orlop_reply *head = s->request->head;
 
-    s->request->head = NULL;
-    accept_piece(s, head, 0, false);
-    if (!p->more)
-        run_end(s, NULL);
+    accept_piece(s, piece, 0, false);
+    if (p->more && !s->ended)
+        return;
+    local_get_end_scan(s->request);
+    run_end(s, NULL);
 }
 
 static void start(struct orlop_stream *s)
 {
     struct pieces *p = s->state;
+    struct orlop_reply *head = s->request->head;
 
     if (p->page == 0) {
         p->next = s->request->m.range;
@@ -290,8 +297,9 @@ static void start(struct orlop_stream *s)
         if (p->next.limit < 0) /* means no limit, and to RangeStream also one chunk */
             p->next.limit = 0;
     }
-    if (s->request->head != NULL)
-        accept_head(s);
+    s->request->head = NULL;
+    if (head != NULL)
+        accept_local(s, head);
     else
         ask(s);
 }
@@ -304,11 +312,87 @@ static void ask_for_more(struct orlop_stream *s)
     ask(s);
 }
 
+/* Without the lock meanwhile. A cancellation then frees what the stream holds, so this thread has the scan and its own key. */
+static struct orlop_reply *read_page(struct orlop_stream *s, bool memory_only)
+{
+    struct pieces *p = s->state;
+    struct transport_scan *scan = s->request->scan;
+    Etcdserverpb__RangeRequest rest = p->next;
+    struct orlop_reply *page;
+    struct buf key = {0};
+
+    buf_append_bytes(&key, pb_bytes(rest.key));
+    rest.key = pb_binary(buf_bytes(&key));
+    s->request->scan = NULL;
+    p->is_reading = true;
+    pthread_mutex_unlock(&s->client->lock);
+    page = local_get_page(s->request, scan, &rest, memory_only);
+    handle_lock(s->client);
+    p->is_reading = false;
+    s->request->scan = scan;
+    handle_wake_sleepers(s->client, s);
+    buf_deinit(&key);
+    return page;
+}
+
+static void read_next_here(struct orlop_stream *s, bool waits)
+{
+    const struct pieces *p = s->state;
+    const bool has_timeout = s->deadline_ms != 0 || s->retry_until_ms != 0; /* which cannot end a read from the disk */
+    struct orlop_reply *page = read_page(s, !waits || has_timeout);
+
+    if (page != NULL && !s->ended) {
+        page->more &= p->received + (int64_t)page->kv_count != p->count;
+        accept_local(s, page);
+        return;
+    }
+    orlop_reply_free(page);
+    local_get_end_scan(s->request);
+    if (!s->ended)
+        ask_for_more(s);
+}
+
+static void read_on_this_thread(struct orlop_stream *s, bool waits)
+{
+    const bool is_first = !list_empty(&s->answers);
+
+    if (is_first && !waits) {
+        local_get_end_scan(s->request);
+    } else if (!is_first && run_left_ms(s) == 0) {
+        local_get_end_scan(s->request);
+        run_end(s, reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT(TEXT_DEADLINE)));
+    } else if (!is_first) {
+        read_next_here(s, waits);
+    }
+}
+
+void list_read_here(struct orlop_stream *s, bool waits, uint64_t until_ms)
+{
+    const struct pieces *p = s->state;
+
+    if (s->runner != &run_list)
+        return;
+    turns_begin_wait(s);
+    while (p->is_reading && !s->ended && !turns_has_passed(until_ms))
+        turns_sleep_until(s->client, s, until_ms, false);
+    if (s->request->scan != NULL && !s->ended)
+        read_on_this_thread(s, waits);
+    turns_end_wait(s);
+}
+
+void list_wake_reader(struct orlop_stream *s)
+{
+    if (s->request->scan != NULL)
+        handle_wake_sleepers(s->client, s);
+}
+
 static void drained(struct orlop_stream *s)
 {
     struct pieces *p = s->state;
 
-    if (s->call != NULL)
+    if (s->request->scan != NULL)
+        list_wake_reader(s);
+    else if (s->call != NULL)
         expect_piece(s);
     else if (p->more)
         ask_for_more(s);
@@ -346,6 +430,7 @@ static void stop(struct orlop_stream *s)
     client_timer_clear(s->client->loop, &p->overdue);
     set_failure(p, NULL);
     buf_deinit(&p->key);
+    local_get_end_scan(s->request);
 }
 
 const struct runner run_list = {.state_bytes = sizeof(struct pieces),

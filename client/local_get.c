@@ -8,19 +8,22 @@ enum {
     READ_MS_MIN = 50,
 };
 
-static struct orlop_reply *read_here(struct orlop_request *r, bool (*goes_on)(void *ctx), void *ctx)
+/* It completes `get`. */
+static struct orlop_reply *read_here(const struct orlop_request *r, struct transport_get *get)
 {
     struct orlop_client *c = r->client;
     struct transport_pairs got;
-    struct transport_get get;
     struct orlop_reply *reply;
 
     if (c->transport->get == NULL || c->wrong.len > 0 || c->closed != NULL || r->wrong != NULL ||
-        r->kind->message != &etcdserverpb__range_request__descriptor || open_writes_hold(r))
+        r->kind->message != &etcdserverpb__range_request__descriptor)
+        return NULL;
+    if (get->q == &r->m.range && open_writes_hold(r)) /* no write changes a later page */
         return NULL;
     reply = reply_empty(PAIR_BYTES_USUAL);
-    get = (struct transport_get){&r->m.range, atomic_load(&c->by_master), reply->arena, goes_on, ctx};
-    if (!c->transport->get(c->transport, &get, &got)) {
+    get->by_master = atomic_load(&c->by_master);
+    get->arena = reply->arena;
+    if (!c->transport->get(c->transport, get, &got)) {
         orlop_reply_free(reply);
         return NULL;
     }
@@ -28,9 +31,34 @@ static struct orlop_reply *read_here(struct orlop_request *r, bool (*goes_on)(vo
     return reply;
 }
 
-void local_get_head(struct orlop_request *r)
+static bool is_complete(const struct orlop_request *r, const struct orlop_reply *reply)
 {
-    r->head = read_here(r, NULL, NULL);
+    return !reply->more || (int64_t)reply->kv_count == r->m.range.limit;
+}
+
+struct orlop_reply *local_get_cached(const struct orlop_request *r)
+{
+    return read_here(r, &(struct transport_get){.q = &r->m.range, .memory_only = true});
+}
+
+/* --- a scan ----------------------------------------------------------------------------------- */
+
+void local_get_begin_scan(struct orlop_request *r)
+{
+    r->head = read_here(r, &(struct transport_get){.q = &r->m.range, .scan = &r->scan});
+}
+
+struct orlop_reply *local_get_page(const struct orlop_request *r, struct transport_scan *scan,
+                                   const Etcdserverpb__RangeRequest *rest, bool memory_only)
+{
+    return read_here(r, &(struct transport_get){.q = rest, .memory_only = memory_only, .scan = &scan});
+}
+
+void local_get_end_scan(struct orlop_request *r)
+{
+    if (r->scan != NULL)
+        r->scan->close(r->scan);
+    r->scan = NULL;
 }
 
 /* --- a call ----------------------------------------------------------------------------------- */
@@ -64,10 +92,11 @@ static bool has_time(void *ctx)
 struct orlop_reply *local_get_call(struct orlop_request *r, int64_t wait_ms)
 {
     struct patience patience = {.request = r, .wait_ms = wait_ms};
-    struct orlop_reply *reply = read_here(r, has_time, &patience);
+    struct transport_get get = {.q = &r->m.range, .goes_on = has_time, .ctx = &patience, .memory_only = wait_ms == 0};
+    struct orlop_reply *reply = read_here(r, &get);
     const uint64_t timeout_ms = timeout_of(r);
 
-    if (reply != NULL && (!reply->more || (int64_t)reply->kv_count == r->m.range.limit)) {
+    if (reply != NULL && is_complete(r, reply)) {
         orlop_request_free(r);
         return reply;
     }
@@ -97,10 +126,14 @@ static void encode_rest(const struct orlop_request *r, struct buf *out)
 
 static void start(struct orlop_stream *s)
 {
+    struct orlop_reply *head = s->request->head;
     struct buf message = {0};
 
-    if (s->request->head == NULL) {
+    if (head == NULL) {
         run_call.start(s);
+    } else if (is_complete(s->request, head)) {
+        s->request->head = NULL;
+        run_end(s, head);
     } else if (run_authorise(s)) {
         encode_rest(s->request, &message);
         run_begin_call(s, s->request->kind->path, buf_bytes(&message), true);

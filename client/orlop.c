@@ -43,9 +43,14 @@ static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *
     return s;
 }
 
+static const struct runner *runner_of_call(const struct orlop_request *r)
+{
+    return r->head != NULL ? &run_get_rest : r->kind->call;
+}
+
 struct orlop_stream *handle_begin_call(struct orlop_request *r)
 {
-    return begin(r->client, r, r->head != NULL ? &run_get_rest : r->kind->call, true, NULL, NULL);
+    return begin(r->client, r, runner_of_call(r), true, NULL, NULL);
 }
 
 struct orlop_reply *handle_end_call(struct orlop_stream *s, struct orlop_reply *reply)
@@ -111,15 +116,20 @@ struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx,
 
     if (handle_is_inherited(c))
         return open_inherited(r, each, ctx);
-    if (r->kind->stream == &run_list && !r->unary && each == NULL && !c->own_loop)
-        local_get_head(r); /* not on an event loop, which must not wait for the disk */
+    if (r->unary || each != NULL || c->own_loop)
+        r->head = local_get_cached(r);
+    else
+        local_get_begin_scan(r);
     handle_lock(c);
-    s = begin(c, r, r->unary ? r->kind->call : r->kind->stream, false, each, ctx);
+    s = begin(c, r, r->unary ? runner_of_call(r) : r->kind->stream, false, each, ctx);
     if (each != NULL)
         run_note_waiting(s);
     if (!c->has_thread && !c->own_loop && c->closed == NULL)
         handle_pay(c); /* no other thread can pass the error to `each` */
     turns_flush(c);
+    /* The caller's loop may wait with an older timeout, and no member will wake it for what was read here. */
+    if (c->own_loop && c->closed == NULL && (!list_empty(&s->answers) || client_loop_timeout_ms(c->loop) == 0))
+        client_loop_wake(c->loop);
     pthread_mutex_unlock(&c->lock);
     return s;
 }

@@ -128,6 +128,7 @@ struct orlop_request {
     const char *not_found;        /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
     struct bytes raw;             /* orlop_raw(): its message */
     struct orlop_reply *head;     /* get: its first pairs (local_get.h); NULL: none */
+    struct transport_scan *scan;  /* get: for the pages that its reader reads itself; NULL: the member sends them */
     union {
         ProtobufCMessage base;
         Etcdserverpb__RangeRequest range;
@@ -275,6 +276,11 @@ extern const struct runner run_list, run_watch, run_lease_keep, run_session, run
     run_snapshot;
 
 const struct runner *run_unary_runner(const struct orlop_request *r); /* for a kind that names none */
+
+/* Of run_list; they do nothing for another stream. With the lock held, before a reader takes an answer: reads the next page on
+ * this thread, if it can. It releases the lock meanwhile. `until_ms` is when the reader's wait ends. */
+void list_read_here(struct orlop_stream *s, bool waits, uint64_t until_ms);
+void list_wake_reader(struct orlop_stream *s); /* if no answer will come until the reader asks for one */
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);

@@ -1,5 +1,5 @@
 /* request -- makes requests. */
-#include "client/orlop_private.h"
+#include "client/local_get.h"
 
 /* --- what there is ---------------------------------------------------------------------------- */
 
@@ -111,6 +111,7 @@ void orlop_request_free(struct orlop_request *r)
     if (r == NULL)
         return;
     orlop_reply_free(r->head);
+    local_get_end_scan(r);
     arena = r->arena;
     arena_deinit(&arena);
 }

@@ -7,6 +7,7 @@ static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_m
 {
     struct orlop_client *c = s->client;
     MEMORY_OF(c);
+    const uint64_t until_ms = turns_deadline_ms(timeout_ms);
     struct orlop_reply *reply;
 
     if (handle_is_inherited(c)) {
@@ -15,7 +16,8 @@ static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_m
         return reply;
     }
     handle_lock(c);
-    reply = turns_next_answer(c, s, turns_deadline_ms(timeout_ms));
+    list_read_here(s, timeout_ms != 0, until_ms);
+    reply = turns_next_answer(c, s, until_ms);
     if (reply == NULL && repeat_error && s->error != NULL)
         reply = reply_copy_error(s->error);
     if (c->closed == NULL)

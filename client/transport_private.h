@@ -17,7 +17,7 @@
  *   stop     no callback comes after it returns. Every call was cancelled before. Only `get` may still be called.
  *   free     optional; after `stop`, when the handle is freed.
  *
- * Threads. All of them but `get` and `free` are called with the client's lock held, and callbacks must come
+ * Threads. All of them but `get` and `free` are always called with the client's lock held, and callbacks must come
  * with it held, never from inside `start` and `send`. Callbacks of sockets come from
  * client_loop_step(), which has it. Another thread puts its callbacks between handle_enter() and
  * handle_leave(), and may put many there. The lock is never held for long: no user's code runs
@@ -49,6 +49,11 @@ struct transport_call_options {
     void *ctx;
 };
 
+/* What keeps the state of the store for the later pages of a scan. Close it before the transport is freed. */
+struct transport_scan {
+    void (*close)(struct transport_scan *scan);
+};
+
 struct transport_get {
     const Etcdserverpb__RangeRequest *q;
     bool by_master;      /* as in the options of a call */
@@ -56,9 +61,13 @@ struct transport_get {
     /* Asked between the slices of a range. NULL: only one is read. */
     bool (*goes_on)(void *ctx);
     void *ctx;
+    bool memory_only; /* the thread must not wait for the disk */
+    /* NULL, unless it reads a page of a scan. The first page finds NULL there, and sets it if more pages follow. */
+    struct transport_scan **scan;
 };
 
-/* The response to it. One that was stopped early has at least one pair, `more`, and the count of the whole range. */
+/* The response to it. One that was stopped early has at least one pair, `more`, and the count of the whole range. A later page
+ * of a scan is not counted, and may have `more` although it is the last. */
 struct transport_pairs {
     struct wire_header header;
     struct orlop_kv *kvs; /* may point to `one` */

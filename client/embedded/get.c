@@ -1,5 +1,6 @@
 #include "client/embedded/get.h"
 
+#include "base/mem.h"
 #include "base/min.h"
 #include "base/os/huge_pages.h"
 #include "server/apply/range.h"
@@ -10,6 +11,8 @@ enum {
     SLICE_ROWS = SLICE_BYTES / ROW_COST_BYTES,
     /* The member finds the size of the rest before it allocates anything, and refuses a response that is too large. */
     LIST_BYTES_MAX = 256 * 1024 * 1024,
+    /* Of a scan's later page that may wait for the disk. The check of a page from files costs up to a slice. */
+    PAGE_SLICES = 8,
     UNCOUNTED_KEYS_MAX = 1024, /* by kv_view_count_at_least() */
     FIRST_PAIRS = 16,
     FIRST_BLOCK_BYTES = 2048,
@@ -48,13 +51,22 @@ static bool get_key(struct publisher *p, const struct transport_get *get, struct
 struct list_read {
     const struct transport_get *get;
     struct transport_pairs *out;
-    size_t limit;    /* of pairs; SIZE_MAX: none */
-    size_t at_least; /* pairs that the response is known to have; 0 in the first slice */
+    size_t limit;        /* of pairs; SIZE_MAX: none */
+    size_t at_least;     /* pairs that the response is known to have; 0 in the first slice */
+    size_t extra_slices; /* that it reads without asking */
+    bool needs_pair;     /* it passes any number of deleted keys until it has one */
     size_t kv_cap;
     size_t bytes;      /* of the keys and values so far */
     uint8_t *free_at;  /* in the newest block, */
     size_t free_bytes; /* which has so much left */
 };
+
+static struct list_read list_read_of(const struct transport_get *get, struct transport_pairs *out)
+{
+    const int64_t limit = get->q->limit;
+
+    return (struct list_read){.get = get, .out = out, .limit = limit > 0 ? clamp_size((uint64_t)limit) : SIZE_MAX};
+}
 
 static void *allocate(struct list_read *l, size_t bytes)
 {
@@ -127,6 +139,26 @@ static err_t read_slice(struct list_read *l, struct kv_scan *scan)
     return OK;
 }
 
+static bool wants_slice(struct list_read *l)
+{
+    if (l->out->kv_count == 0 && l->needs_pair)
+        return true;
+    if (l->out->kv_count == l->limit || l->extra_slices == 0)
+        return false;
+    l->extra_slices--;
+    return true;
+}
+
+static err_t read_slices(struct list_read *l, const struct publisher_read *read, struct kv_scan *scan)
+{
+    err_t err;
+
+    do
+        err = read_slice(l, scan);
+    while (err == OK && wants_slice(l) && publisher_read_may_continue(read));
+    return err;
+}
+
 static bool goes_on(const struct list_read *l, const struct publisher_read *read)
 {
     return l->out->kv_count < l->limit && l->bytes + l->out->kv_count * ROW_COST_BYTES < LIST_BYTES_MAX &&
@@ -134,16 +166,17 @@ static bool goes_on(const struct list_read *l, const struct publisher_read *read
 }
 
 /* OK: it has stopped before the end of the range, after at least one pair. ERR_BUSY: before the first. */
-static err_t read_pairs(struct list_read *l, const struct publisher_read *read, struct kv_range range)
+static err_t read_pairs(struct list_read *l, const struct publisher_read *read, struct kv_view *view,
+                        struct kv_range range)
 {
     struct kv_scan *scan;
-    err_t err = kv_scan_open(read->state->view, range, 0, !l->get->q->keys_only, &scan);
+    err_t err = kv_scan_open(view, range, 0, !l->get->q->keys_only, &scan);
 
     if (err != OK)
         return err;
-    while ((err = read_slice(l, scan)) == OK && goes_on(l, read))
+    while ((err = read_slices(l, read, scan)) == OK && goes_on(l, read))
         if (l->at_least == 0)
-            l->at_least = min_size(l->limit, (size_t)kv_view_count_at_least(read->state->view, range));
+            l->at_least = min_size(l->limit, (size_t)kv_view_count_at_least(view, range));
     if (err == OK && l->out->kv_count == 0)
         err = ERR_BUSY;
     else if (err == OK)
@@ -173,7 +206,7 @@ static err_t read_range(const struct publisher_read *read, const struct transpor
     const Etcdserverpb__RangeRequest *q = get->q;
     const struct kv_range range = range_of(q->key, q->range_end);
     struct kv_view *view = read->state->view;
-    struct list_read l = {.get = get, .out = out, .limit = q->limit > 0 ? clamp_size((uint64_t)q->limit) : SIZE_MAX};
+    struct list_read l = list_read_of(get, out);
     err_t err;
 
     /* The count at an old revision can take long, and cannot be stopped. */
@@ -182,7 +215,7 @@ static err_t read_range(const struct publisher_read *read, const struct transpor
     *out = (struct transport_pairs){.header = read->state->header};
     if (q->count_only)
         return kv_view_count(view, range, 0, &out->count);
-    err = read_pairs(&l, read, range);
+    err = read_pairs(&l, read, view, range);
     out->count = (int64_t)out->kv_count;
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
@@ -191,21 +224,84 @@ static err_t read_range(const struct publisher_read *read, const struct transpor
     return err;
 }
 
+/* --- the pages of a scan ---------------------------------------------------------------------- */
+
+struct scan {
+    struct transport_scan base;
+    struct kept_views *views;
+    struct kept_view kept;
+};
+
+static void close_scan(struct transport_scan *base)
+{
+    struct scan *s = LIST_ENTRY(base, struct scan, base);
+
+    kept_views_remove(s->views, &s->kept);
+    mem_free(s);
+}
+
+static err_t read_first_page(const struct publisher_read *read, const struct transport_get *get,
+                             struct transport_pairs *out)
+{
+    const err_t err = read_range(read, get, out);
+    struct scan *s;
+
+    if (err != OK || !out->more)
+        return err;
+    s = mem_alloc(sizeof *s);
+    *s = (struct scan){.base = {close_scan}, .views = &read->publisher->kept};
+    kept_views_add(s->views, &s->kept, read->state->view, read->started_ns);
+    *get->scan = &s->base;
+    return OK;
+}
+
+static err_t read_later_page(const struct publisher_read *read, const struct transport_get *get,
+                             struct transport_pairs *out)
+{
+    struct scan *s = LIST_ENTRY(*get->scan, struct scan, base);
+    struct kv_view *view = kept_views_use(s->views, &s->kept, read->started_ns);
+    struct list_read l = list_read_of(get, out);
+    err_t err;
+
+    if (view == NULL)
+        return ERR_BUSY;
+    /* After a compaction the member could only fail the scan, which is worse than a long read. */
+    l.needs_pair = kv_view_compact_rev(read->state->view) > kv_view_revision(view);
+    if (l.needs_pair)
+        kv_memory_only_set(false);
+    l.extra_slices = get->memory_only ? 0 : PAGE_SLICES - 1;
+    *out = (struct transport_pairs){.header = read->state->header};
+    err = read_pairs(&l, read, view, range_of(get->q->key, get->q->range_end));
+    out->more = err == OK;
+    kv_view_unref(view);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* --- any get ---------------------------------------------------------------------------------- */
+
 static bool get_range(struct publisher *p, const struct transport_get *get, struct transport_pairs *out)
 {
     struct publisher_read read;
-    bool served;
+    err_t err;
 
     if (!publisher_read_begin(p, get->by_master, &read))
         return false;
-    served = read_range(&read, get, out) == OK;
-    publisher_read_end(&read, served);
-    return served;
+    if (get->scan == NULL)
+        err = read_range(&read, get, out);
+    else
+        err = (*get->scan == NULL ? read_first_page : read_later_page)(&read, get, out);
+    publisher_read_end(&read, err == OK);
+    return err == OK;
 }
 
 bool embedded_get(struct publisher *p, const struct transport_get *get, struct transport_pairs *out)
 {
+    bool served;
+
     if (range_validate(get->q) != STATUS_OK || !range_is_plain(get->q))
         return false;
-    return (get->q->range_end.len == 0 ? get_key : get_range)(p, get, out);
+    kv_memory_only_set(get->memory_only);
+    served = (get->q->range_end.len == 0 ? get_key : get_range)(p, get, out);
+    kv_memory_only_set(false);
+    return served;
 }

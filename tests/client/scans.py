@@ -71,7 +71,7 @@ def a_scan_takes_little_memory_and_may_be_left_early():
             tracemalloc.stop()
 
             gc.disable()
-            for pair in store.scan("k/"):
+            for pair in orlop.Client(server.endpoint()).scan("k/"):
                 if pair.key == keys[100]:
                     assert open_streams() == 1
                     break

@@ -23,7 +23,8 @@ use crate::{sys, Client, Options, Reply, Result};
 /// Dropping a future cancels its request, so `tokio::time::timeout` and `select!` limit any wait. A cancelled write may still be
 /// applied. A cancelled read of a watch or a scan loses nothing, and a cancelled wait for a lock leaves its queue.
 ///
-/// From an embedded store, a get or a scan reads up to about 256 KiB inside the poll, from the disk if that data is not cached.
+/// From an embedded store, a get or a scan reads up to about 256 KiB inside the poll. A get reads only what is in memory, and asks the
+/// member otherwise. A scan may wait for the disk.
 ///
 /// Dropping the last clone or stream blocks for up to half a second if a lock or session is still being released.
 #[derive(Debug, Clone)]
