@@ -1,32 +1,14 @@
-/* python -- builds the pairs and events of the Python package. These functions are exported for that package alone.
+/* python -- builds the pairs and events of the Python package.
  *
  * Python code takes several times as long, much of it in the garbage collector, which visits every instance of a
  * subclass of tuple again and again. A Pair holds only bytes and integers, so it cannot be part of a cycle, and is
- * untracked here, as CPython does with such a plain tuple. An Event can be given any attribute, so it stays tracked.
- *
- * The library is not linked with Python: the caller passes the functions, which are all in CPython's stable ABI, and
- * holds the GIL. An object is returned as a new reference. With NULL or false, Python's exception is set. */
-#include "client/orlop.h"
+ * untracked here, as CPython does with such a plain tuple. An Event can be given any attribute, so it stays tracked. */
+#include "client/python_private.h"
+
+enum { ITEMS_PER_PAUSE = 256 };
 
 enum { PAIR_KEY, PAIR_VALUE, PAIR_CREATE_REVISION, PAIR_MOD_REVISION, PAIR_VERSION, PAIR_LEASE, PAIR_FIELDS };
 enum { EVENT_KEY, EVENT_VALUE, EVENT_REVISION, EVENT_FIELDS };
-
-/* client/python/orlop/_objects.py fills it. Older packages use newer libraries, so its layout must not change. */
-struct python {
-    void *pair_type, *event_type, *none, *pair_name, *previous_name;
-    void *(*tuple_new)(void *type, void *arguments, void *keywords); /* also initializes what newer tuples cache */
-    void *(*PyBytes_FromStringAndSize)(const void *data, ptrdiff_t len);
-    void *(*PyLong_FromLongLong)(long long number);
-    void *(*PyTuple_New)(ptrdiff_t count);
-    void *(*PyTuple_GetItem)(void *tuple, ptrdiff_t index);
-    int (*PyTuple_SetItem)(void *tuple, ptrdiff_t index, void *item);
-    void *(*PyList_New)(ptrdiff_t count);
-    int (*PyList_Append)(void *list, void *item);
-    int (*PyObject_SetAttr)(void *object, void *name, void *value);
-    void (*PyObject_GC_UnTrack)(void *object);
-    void (*Py_IncRef)(void *object);
-    void (*Py_DecRef)(void *object); /* accepts NULL */
-};
 
 /* Lists of at most `count` items of the reply, from item `start` on. */
 ORLOP_API void *orlop_python_pairs(const struct python *py, const struct orlop_reply *r, size_t start, size_t count);
@@ -47,12 +29,6 @@ struct scratch {
 static bool set(const struct python *py, void *tuple, ptrdiff_t index, void *item)
 {
     return item != NULL && py->PyTuple_SetItem(tuple, index, item) == 0;
-}
-
-static void *ref(const struct python *py, void *object)
-{
-    py->Py_IncRef(object);
-    return object;
 }
 
 static void *new_bytes(const struct python *py, struct orlop_bytes b)
@@ -84,7 +60,7 @@ static bool set_mod_revision(const struct python *py, const struct scratch *s, c
 {
     if (kv->mod_revision != kv->create_revision)
         return set_number(py, s, PAIR_MOD_REVISION, kv->mod_revision);
-    return set(py, s->fields, PAIR_MOD_REVISION, ref(py, py->PyTuple_GetItem(s->fields, PAIR_CREATE_REVISION)));
+    return set(py, s->fields, PAIR_MOD_REVISION, python_ref(py, py->PyTuple_GetItem(s->fields, PAIR_CREATE_REVISION)));
 }
 
 /* Pairs share the numbers that they have in common with their neighbour. */
@@ -116,9 +92,9 @@ static void *new_pair(const struct python *py, struct scratch *s, const struct o
 /* The event shares the objects of `pair`. */
 static void *new_event_of(const struct python *py, const struct scratch *s, void *pair, bool is_put)
 {
-    if (!set(py, s->fields, EVENT_KEY, ref(py, py->PyTuple_GetItem(pair, PAIR_KEY))) ||
-        !set(py, s->fields, EVENT_VALUE, ref(py, is_put ? py->PyTuple_GetItem(pair, PAIR_VALUE) : py->none)) ||
-        !set(py, s->fields, EVENT_REVISION, ref(py, py->PyTuple_GetItem(pair, PAIR_MOD_REVISION))))
+    if (!set(py, s->fields, EVENT_KEY, python_ref(py, py->PyTuple_GetItem(pair, PAIR_KEY))) ||
+        !set(py, s->fields, EVENT_VALUE, python_ref(py, is_put ? py->PyTuple_GetItem(pair, PAIR_VALUE) : py->none)) ||
+        !set(py, s->fields, EVENT_REVISION, python_ref(py, py->PyTuple_GetItem(pair, PAIR_MOD_REVISION))))
         return NULL;
     return py->tuple_new(py->event_type, s->arguments, NULL);
 }
@@ -140,7 +116,7 @@ static void *new_event(const struct python *py, const struct scratch *events, st
     void *pair = new_pair(py, pairs, &e->kv);
     void *event = pair == NULL ? NULL : new_event_of(py, events, pair, is_put);
     const bool ok =
-        event != NULL && (!is_put || set_attribute(py, event, py->pair_name, ref(py, pair))) &&
+        event != NULL && (!is_put || set_attribute(py, event, py->pair_name, python_ref(py, pair))) &&
         (e->prev.version == 0 || set_attribute(py, event, py->previous_name, new_pair(py, pairs, &e->prev)));
 
     py->Py_DecRef(pair);
@@ -177,6 +153,31 @@ void *orlop_python_pairs(const struct python *py, const struct orlop_reply *r, s
     return list;
 }
 
+bool python_pause(const struct python_calls *py, size_t count)
+{
+    void *none;
+
+    if (count % ITEMS_PER_PAUSE != 0)
+        return true;
+    none = py->PyObject_CallFunction(py->pause, NULL);
+    py->objects.Py_DecRef(none);
+    return none != NULL;
+}
+
+void *python_all_pairs(const struct python_calls *calls, const struct orlop_reply *r)
+{
+    const struct python *py = &calls->objects;
+    size_t count;
+    const struct orlop_kv *kvs = orlop_kvs(r, &count);
+    struct scratch pairs;
+    void *list = scratch_init(py, &pairs, PAIR_FIELDS) ? py->PyList_New(0) : NULL;
+
+    for (size_t i = 0; list != NULL && i < count; i++)
+        list = append(py, list, python_pause(calls, i + 1) ? new_pair(py, &pairs, &kvs[i]) : NULL);
+    py->Py_DecRef(pairs.arguments);
+    return list;
+}
+
 void *orlop_python_events(const struct python *py, const struct orlop_reply *r, size_t start, size_t count)
 {
     size_t total;
@@ -192,15 +193,27 @@ void *orlop_python_events(const struct python *py, const struct orlop_reply *r, 
     return list;
 }
 
-void *orlop_python_find(const struct python *py, const struct orlop_reply *r, struct orlop_bytes key)
+static void *pair_or_none(const struct python *py, const struct orlop_kv *kv)
 {
-    const struct orlop_kv *kv = orlop_find(r, key);
     struct scratch pairs;
     void *pair;
 
     if (kv == NULL)
-        return ref(py, py->none);
+        return python_ref(py, py->none);
     pair = scratch_init(py, &pairs, PAIR_FIELDS) ? new_pair(py, &pairs, kv) : NULL;
     py->Py_DecRef(pairs.arguments);
     return pair;
+}
+
+void *orlop_python_find(const struct python *py, const struct orlop_reply *r, struct orlop_bytes key)
+{
+    return pair_or_none(py, orlop_find(r, key));
+}
+
+void *python_first_pair(const struct python *py, const struct orlop_reply *r)
+{
+    size_t count;
+    const struct orlop_kv *kvs = orlop_kvs(r, &count);
+
+    return pair_or_none(py, count > 0 ? kvs : NULL);
 }

@@ -110,3 +110,18 @@ def an_interrupted_start_leaves_no_lock_or_lease():
     command = [sys.argv[1], "--endpoints", server.endpoint(), "--command-timeout=120s", "lease", "list"]
     until(lambda: subprocess.check_output(command).startswith(b"found 0 "), "the leases to end")
     ''', ORLOPCTL)
+
+
+@test
+def a_huge_list_and_a_huge_transaction_can_be_interrupted():
+    python(INTERRUPT + '''
+    def points(function):
+        return next(point for point in itertools.count(1) if not interrupted(point, function))
+
+    store = server.client()
+    store.put_all((b"k/%04d" % i, "v") for i in range(2000))
+    assert points(lambda: store.pairs("k/")) >= points(lambda: store.pairs("k/0000")) + 5
+
+    revision, txn = store.revision(), orlop.Txn(then=[orlop.Put("k", "v")] * 100000)
+    assert interrupted(100, lambda: store.execute(txn)) and store.revision() == revision
+    ''')

@@ -43,7 +43,7 @@ def only_the_clients_timeout_ends_a_write_that_is_being_applied_or_waits_behind_
             return len(store.txn(then=[orlop.Put(f"{prefix}{i}", "v") for i in range(3000)]).results)
 
         def put_and_read(store):
-            fails("DEADLINE_EXCEEDED", store._call, store._with(store._put("late", "v", 0), TIMEOUT_MS=5000))
+            fails("DEADLINE_EXCEEDED", store._call, store._with(store._build(orlop.Put("late", "v")._as_request), TIMEOUT_MS=5000))
             return store.get("late")
 
         with orlop.Server("private") as private, orlop.Server("shared", shared=True) as shared, ThreadPoolExecutor(8) as pool:
@@ -144,13 +144,13 @@ def a_read_that_directly_follows_a_cancelled_write_waits_for_it():
             store.put("first", "v")
             for key in map(str, range(10)):
                 open(sys.argv[1], "w").close()
-                write, request = open_stream(store._put(key, "v", 0)), store._get(key)
+                write, request = open_stream(store._build(orlop.Put(key, "v")._as_request)), store._build(orlop.Get(key)._as_request)
                 time.sleep(0.02)
                 lib.orlop_cancel(write)
                 read = open_stream(request)
                 time.sleep(0.02)
                 os.unlink(sys.argv[1])
-                seen = orlop._reply._Reply(lib.orlop_read(read, -1)).value()
+                seen = orlop._reply._Reply(lib.orlop_read(read, -1)).read(orlop._objects.VALUE)
                 store.put("last", "v")
                 assert seen == store.get(key), key
     ''', switch, env=env)
@@ -164,7 +164,7 @@ def a_read_on_a_full_disk_does_not_wait_for_a_write_without_a_result():
 
         def is_full():
             try:
-                other._call(other._with(other._put("probe", "v", 0), TIMEOUT_MS=200))
+                other._call(other._with(other._build(orlop.Put("probe", "v")._as_request), TIMEOUT_MS=200))
             except orlop.Error as error:
                 return isinstance(error, orlop.DiskFull)
 
@@ -173,7 +173,7 @@ def a_read_on_a_full_disk_does_not_wait_for_a_write_without_a_result():
                 store, other = server.client(), server.client()
                 store.put("first", "v")
                 open(sys.argv[1], "w").close()
-                write = open_stream(store._put("order/1", "paid", 0))
+                write = open_stream(store._build(orlop.Put("order/1", "paid")._as_request))
                 until(is_full, "the member to notice the full disk")
                 lib.orlop_cancel(write)
                 assert store.get("order/1") is None and store.get("first") == b"v"

@@ -153,3 +153,59 @@ def a_released_lock_cannot_be_entered_again():
             fails("CANCELLED", lock.__enter__)
             fails("CANCELLED", asyncio.run, main(server.endpoint()))
     ''')
+
+
+@test
+def a_wrong_argument_raises_before_anything_is_sent():
+    python('''
+        from orlop import Compare, Put, Txn
+
+        class Broken:
+            def __index__(self):
+                raise ZeroDivisionError("its own")
+
+        def altered(operation, **fields):
+            vars(operation).update(fields)
+            return operation
+
+        deep = Put("k", "v")
+        for _ in range(2000):
+            deep = Txn(then=[deep])
+        text = "must be str, bytes, bytearray or memoryview, not "
+        WRONG = [
+            (lambda c: c.get(1), TypeError, text + "int"),
+            (lambda c: c.pairs(None), TypeError, text + "NoneType"),
+            (lambda c: c.put("k", ("v",)), TypeError, text + "tuple"),
+            (lambda c: c.replace("k", False, "v"), TypeError, text + "bool"),
+            (lambda c: c.count("\\ud800"), UnicodeEncodeError, "surrogates"),
+            (lambda c: c.get("k", None), TypeError, "revision must be an integer, not NoneType"),
+            (lambda c: c.pair("k", 1 << 63), OverflowError, "revision does not fit"),
+            (lambda c: c.get("k", Broken()), ZeroDivisionError, "its own"),
+            (lambda c: c.put("k", "v", 1.0), TypeError, "lease must be an integer, not float"),
+            (lambda c: c.put("k", "v", -1 << 64), OverflowError, "lease does not fit"),
+            (lambda c: c.put("k", "v", 1, ttl=5), ValueError, "either lease or ttl"),
+            (lambda c: c.create("k", "v", ttl=0), ValueError, "ttl must be a positive"),
+            (lambda c: c.replace("k", "a", "b", ttl=5, keep_ttl=True), ValueError, "keep_ttl excludes"),
+            (lambda c: c.add("k", "1"), TypeError, "n must be an integer, not str"),
+            (lambda c: c.delete("k", True, end="l"), ValueError, "either end or prefix"),
+            (lambda c: c.delete("k", end=""), ValueError, "end is empty"),
+            (lambda c: c.delete("k", in_parts="no"), TypeError, "in_parts must be True or False"),
+            (lambda c: c.execute((1, "k", "v")), TypeError, "expected a Get, Put, Delete or Txn, not tuple"),
+            (lambda c: c.txn(then=[Put("a", "v"), altered(Put("k", "v"), value=1)]), TypeError, text + "int"),
+            (lambda c: c.execute(altered(Txn(), when=[Put("k", "v")])), TypeError, "comparison"),
+            (lambda c: c.execute(altered(Txn(), then=[Compare("k", "version", "==", 0)])), TypeError, "comparison"),
+            (lambda c: c.execute(altered(Txn(), then=None)), TypeError, "not iterable"),
+            (lambda c: c.execute(deep), RecursionError, "")]
+
+        async def main(server):
+            for client, (call, kind, message) in itertools.product((server.client(), server.async_client()), WRONG):
+                try:
+                    await call(client)
+                    raise AssertionError(f"no {kind.__name__}: {message}")
+                except kind as error:
+                    assert message in str(error), error
+
+        with orlop.Server() as server:
+            asyncio.run(main(server))
+            assert server.client().revision() == 1
+    ''')

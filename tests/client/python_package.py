@@ -189,9 +189,48 @@ def a_cancelled_async_call_disturbs_no_other():
 
 @test
 def a_simple_program_imports_no_module_that_it_does_not_need():
-    program = "import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint({'asyncio', 'logging'} & {*sys.modules})"
-    done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder()})
+    unneeded = {"asyncio", "dataclasses", "logging", "orlop._async_client", "re", "threading"}
+    program = f"import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint({unneeded} & set(sys.modules))"
+    done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder(), "PYTHONWARNINGS": ""})
     expect(done.stdout == "set()\n", done.stdout + done.stderr)
+
+
+@test
+def subclasses_and_buffers_are_read_when_a_request_runs():
+    python('''
+        import dataclasses, enum, pickle
+
+        class Name(enum.StrEnum):
+            KEY = "näme"
+
+        class Number:
+            def __index__(self):
+                return 2
+
+        class Upper(orlop.Put):
+            def __post_init__(self):
+                object.__setattr__(self, "value", self.value.upper())
+
+        @dataclasses.dataclass(frozen=True)
+        class Noted(orlop.Put):
+            note: str = ""
+
+        with orlop.Server() as server, server.client() as store, store.session(600) as session:
+            value = bytearray(b"old")
+            put = orlop.Put("buffer", value)
+            value[:] = b"new"
+            store.txn(then=[put, Upper("upper", "v"), Noted("noted", "v", session, note="n"), orlop.Put(Name.KEY, "")])
+            assert [store.get(key, Number()) for key in (memoryview(b"buffer"), "upper", "näme".encode())] == [b"new", b"V", b""]
+            assert store.pair("noted").lease == session.lease and store.add("sum", Number()) == 2
+            assert pickle.loads(pickle.dumps(put)) == dataclasses.replace(put) == put
+            assert dataclasses.astuple(put)[2:] == (0, False, None, False)
+
+            key = b"%d" % id(store)
+            references = sys.getrefcount(key)
+            for _ in range(10):
+                store.put(key, key), store.range(key, key + b"z"), store.txn([orlop.Compare(key, "value", "==", key)], [orlop.Get(key)])
+            assert sys.getrefcount(key) == references
+    ''')
 
 
 @test

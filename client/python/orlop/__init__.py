@@ -33,6 +33,10 @@ Closing
     A session, lock or server runs until it is closed or its `with` block ends, even without a reference to it. Anything may be
     closed from any thread, in any order and more than once. Later use raises an Error with Code.CANCELLED.
 """
+# Python 3.15 imports these at their first use.
+__lazy_modules__ = ["orlop._async_client", "orlop._async_follow", "orlop._async_locks", "orlop._async_streams", "orlop._operations",
+                    "orlop._types"]
+
 from ._arguments import Lease as Lease
 from ._arguments import Pairs as Pairs
 from ._arguments import Path as Path
@@ -45,10 +49,11 @@ from ._client import Client
 from ._errors import Code, Compacted, DiskFull, Error, LockHeld, PermissionDenied, QuotaExceeded, Timeout, Unavailable, UnavailableTimeout
 from ._locks import Leadership, Lock
 from ._operations import Compare, Delete, Get, Operation, Put, Txn
+from ._pairs import Event, Pair
 from ._scan import Scan
 from ._server import Server
 from ._streams import Follow, Observer, Session, Watch
-from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Problem, ProblemLevel, Result, Status
+from ._types import Alarm, AlarmType, LeaseStatus, Member, Problem, ProblemLevel, Result, Status
 from ._view import View
 
 __version__ = "0.15.0"

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 from ._arguments import Lease, Pairs, Path, Text, _bytes
 from ._async_calls import _Calls
@@ -13,12 +13,17 @@ from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _A
 from ._c import Handle, lib
 from ._errors import Code, Error
 from ._imports import asyncio
-from ._objects import decode_events, decode_pairs
+from ._objects import (ADD, COUNT, DELETE, GET, PAIR, PAIRS, PUT, REPLACE, REVISION, SUCCEEDED, SUM, VALUE, How, Request,
+                       decode_events, decode_pairs, read_cached)
 from ._operations import Compare, Get, Operation, Order, Txn
+from ._pairs import Event, Pair
 from ._reply import _Reply
-from ._requests import _Requests
+from ._requests import _request_of, _Requests
 from ._snapshot import _Saving
-from ._types import Alarm, Event, LeaseStatus, Member, Pair, Result, Status
+from ._types import Alarm, LeaseStatus, Member, Result, Status
+
+_T = TypeVar("_T")
+_GETS_PER_YIELD = 64  # from an embedded store's memory; a loop of them must let other tasks run
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:
@@ -46,6 +51,7 @@ class AsyncClient(_Requests):
         self._timer: asyncio.TimerHandle | None = None
         self._timer_due = 0.0
         self._calls = _Calls()
+        self._gets_left = _GETS_PER_YIELD
         self._streams: set[_AsyncHandle] = set()  # the library calls back into them, so they must not be collected
         self._join_loop()
 
@@ -119,9 +125,23 @@ class AsyncClient(_Requests):
             raise
         return self._calls.run(request, loop, self._arm)
 
+    async def _ask(self, request: Request, how: How[_T]) -> _T:
+        return (await self._call(self._build(request))).read(how)
+
+    async def _get(self, request: Request, how: How[_T]) -> _T:
+        """Of one key."""
+        if self._loop is None or self._loop is not _running_loop():
+            return await self._ask(request, how)
+        self._gets_left -= 1
+        if not self._gets_left:
+            self._gets_left = _GETS_PER_YIELD
+            await asyncio.sleep(0)
+        found: _T = read_cached(self._handle, request, how)
+        return await self._ask(request, how) if found is NotImplemented else found
+
     async def get(self, key: Text, revision: int = 0) -> bytes | None:
         """The value of a key, now or at `revision`; None if the key does not exist."""
-        return (await self._call(self._get(key, REVISION=revision))).value()
+        return await self._get((GET, key, None, False, revision), VALUE)
 
     async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: int | None = None) -> int:
         """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
@@ -130,7 +150,7 @@ class AsyncClient(_Requests):
         given. Other servers raise one below their minimum, 2 seconds by default. Each such put gets a lease of its own.
         docs/concepts/ttl.md says when a TTL ends.
         """
-        return (await self._call(self._put(key, value, lease, ttl))).revision
+        return await self._ask((PUT, key, value, lease, ttl), REVISION)
 
     async def put_all(self, pairs: Pairs) -> int:
         """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.
@@ -144,18 +164,18 @@ class AsyncClient(_Requests):
 
         With `in_parts`, a range of any size is deleted in several writes, and so not atomically. After an error, call it again.
         """
-        return (await self._call(self._delete(key, prefix, end, in_parts))).count
+        return await self._ask((DELETE, key, end, prefix, False, in_parts), COUNT)
 
     async def create(self, key: Text, value: Text, *, ttl: int | None = None) -> bool:
         """Puts only if the key does not exist, and returns whether it did. `ttl` is that of put()."""
-        return (await self._call(self._replace(key, None, value, ttl, False)))._succeeded
+        return await self._ask((REPLACE, key, None, value, ttl), SUCCEEDED)
 
     async def replace(self, key: Text, old: Text | None, new: Text, *, ttl: int | None = None, keep_ttl: bool = False) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
         Like a put, it removes the key's TTL, unless it has `ttl` or `keep_ttl`.
         """
-        return (await self._call(self._replace(key, old, new, ttl, keep_ttl)))._succeeded
+        return await self._ask((REPLACE, key, old, new, ttl, keep_ttl), SUCCEEDED)
 
     async def add(self, key: Text, n: int = 1, ttl: int | None = None) -> int:
         """Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
@@ -163,7 +183,7 @@ class AsyncClient(_Requests):
         `ttl` applies only if the key has no TTL yet. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
         changes nothing. Concurrent adds of one client to one key share a write.
         """
-        return (await self._call(self._add(key, n, ttl))).number("SUM")
+        return await self._ask((ADD, key, n, ttl), SUM)
 
     def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
         """Yields every key below a prefix, then every change, also across compactions. A slow reader gets each key's latest change.
@@ -178,7 +198,7 @@ class AsyncClient(_Requests):
 
     async def pairs(self, prefix: Text) -> list[Pair]:
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
-        return (await self._call(self._get(prefix, PREFIX=1))).pairs()
+        return await self._ask((GET, prefix, None, True), PAIRS)
 
     def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False, descending: bool = False,
              limit: int = 0) -> AsyncGenerator[Pair, None]:
@@ -191,7 +211,7 @@ class AsyncClient(_Requests):
 
     async def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
-        return (await self._call(self._get(prefix, PREFIX=1, COUNT_ONLY=1))).count
+        return await self._ask((GET, prefix, None, True, 0, True), COUNT)
 
     async def revision(self) -> int:
         """The current revision of the store."""
@@ -203,11 +223,11 @@ class AsyncClient(_Requests):
 
     async def pair(self, key: Text, revision: int = 0) -> Pair | None:
         """The key with its value, revisions, version and lease; None if it does not exist."""
-        return (await self._call(self._get(key, REVISION=revision))).first()
+        return await self._get((GET, key, None, False, revision), PAIR)
 
     async def execute(self, operation: Operation) -> Result:
         """Runs a Get, Put, Delete or Txn."""
-        return (await self._call(self._operation(operation))).result(operation)
+        return (await self._call(self._build(_request_of(operation)))).result(operation)
 
     async def range(self, key: Text, end: Text | None = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
                     descending: bool = False, revision: int = 0, keys_only: bool = False, count_only: bool = False,

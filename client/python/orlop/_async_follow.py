@@ -14,7 +14,7 @@ from ._errors import Error
 from ._imports import asyncio
 from ._reply import _Reply
 from ._streams import _is_behind
-from ._types import Event
+from ._pairs import Event
 from ._view import View
 
 if TYPE_CHECKING:

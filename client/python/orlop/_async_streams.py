@@ -12,12 +12,12 @@ from ._arguments import _Leased, _wait_seconds
 from ._async_calls import _EACH
 from ._c import Handle, lib, open_stream
 from ._coroutine import _WrappedCoroutine
-from ._errors import Code, Error
+from ._errors import Code, Error, _check
 from ._imports import asyncio
 from ._lost import _Lost
 from ._objects import Decoder, decode_events, decode_pairs
-from ._reply import _check, _Reply
-from ._types import Event, Pair
+from ._reply import _Reply
+from ._pairs import Event, Pair
 from ._unread import _Unread
 
 if TYPE_CHECKING:

@@ -1,12 +1,14 @@
-"""ctypes bindings for liborlop. The declarations are parsed from its header, so that none is written twice."""
+"""ctypes bindings for liborlop. The declarations are parsed from its header, so that none is written twice.
+
+The parser uses no regular expressions, which would take a third of the import's time.
+"""
 import ctypes as c
 import operator
 import os
-import re
 import struct
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+from functools import cache, partial
 from itertools import compress, repeat, starmap, takewhile
 from types import SimpleNamespace
 from typing import Any, NoReturn
@@ -19,9 +21,8 @@ structs: dict[str, Any] = {}
 constants: dict[str, int] = {}
 
 
-def _type(text: str, by_value: bool = False) -> Any:
-    """Of a declaration without its name. A pointer to a struct of a known form can be followed; every other one is opaque."""
-    words = text.replace("*", " * ").split()
+def _type(words: list[str]) -> Any:
+    """A pointer to a struct of a known form can be followed; every other one is opaque."""
     name = next((w for w in words if w not in ("const", "struct", "enum", "*")), "void")
     stars = words.count("*")
     if stars == 0:
@@ -33,18 +34,34 @@ def _type(text: str, by_value: bool = False) -> Any:
     return c.c_char_p if stars == 1 and name == "char" and "const" in words else c.c_void_p
 
 
-def _fields(body: str) -> list[tuple[str, Any]]:
-    found = []
-    for line in body.split(";"):
-        function = re.search(r"\(\*(\w+)\)", line)
-        if function:
-            found.append((function[1], c.c_void_p))
-        elif line.strip():
-            first, *others = line.split(",")
-            kind, name = re.fullmatch(r"\s*(.*?)(\w+)\s*", first, re.S).groups()  # type: ignore[union-attr]
-            found.append((name, _type(kind)))
-            found += [(re.findall(r"\w+", o)[-1], _type(kind.replace("*", " ") + "*" * o.count("*"))) for o in others]
-    return found
+@cache
+def _name_and_type(declaration: str) -> tuple[str, Any]:
+    *words, name = declaration.replace("*", " * ").split()
+    return name, _type(words)
+
+
+def _plain_header() -> str:
+    """Without comments, and with `RESULT * NAME` for each function pointer `RESULT (*NAME)(ARGUMENTS)`."""
+    with open(os.path.join(os.path.dirname(__file__), "orlop.h")) as file:
+        code = " ".join(part.partition("*/")[2] for part in ("*/" + file.read()).split("/*"))
+    first, *pointers = code.split("(*")
+    return "*".join([first, *(name + rest for name, _, rest in (pointer.split(")", 2) for pointer in pointers))])
+
+
+def _definitions(header: str, keyword: str) -> Iterator[tuple[str, str]]:
+    """The name and the body of each struct or enum."""
+    for text in header.split(f"\n{keyword} ")[1:]:
+        name, _, rest = text.partition(" {")
+        if name.isidentifier():
+            yield name, rest.partition("};")[0]
+
+
+def _fields(body: str) -> Iterator[tuple[str, Any]]:
+    for line in filter(str.strip, body.split(";")):
+        first, *others = line.split(",")
+        yield _name_and_type(first)
+        shared = first.replace("*", " ").rsplit(maxsplit=1)[0]
+        yield from (_name_and_type(f"{shared} {other}") for other in others)
 
 
 def bind(name: str, result: Any, arguments: list[Any], keeps_gil: bool) -> Any:
@@ -57,22 +74,23 @@ def bind(name: str, result: Any, arguments: list[Any], keeps_gil: bool) -> Any:
 
 
 def _declare() -> None:
-    with open(os.path.join(os.path.dirname(__file__), "orlop.h")) as file:
-        header = re.sub(r"/\*.*?\*/", " ", file.read(), flags=re.S)
-    for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", header, re.S | re.M):
+    header = _plain_header()
+    for name, body in _definitions(header, "struct"):
         # A c_char_p takes a bytes object without a cast, which would cost more than a get. Only take() reads the field.
-        fields = [("data", c.c_char_p), ("len", c.c_size_t)] if name == "orlop_bytes" else _fields(body)
+        fields = [("data", c.c_char_p), ("len", c.c_size_t)] if name == "orlop_bytes" else list(_fields(body))
         structs[name] = type(name, (c.Structure,), {"_fields_": fields})
-    for body in re.findall(r"^enum \w+ \{(.*?)\};", header, re.S | re.M):
+    for _, body in _definitions(header, "enum"):
         value = -1
-        for name, given in re.findall(r"(\w+)(?:\s*=\s*(\d+))?", body):
-            value = int(given) if given else value + 1
-            constants[name] = value
-    for result, name, arguments in re.findall(r"^ORLOP_API ([^;]*?)(\w+)\(((?:[^()]|\([^()]*\))*)\);", header, re.S | re.M):
-        types = [c.c_void_p if "(*" in a else _type(re.sub(r"\w+\s*$", "", a.strip()))
-                 for a in re.split(r",(?![^(]*\))", arguments) if a != "void"]
-        builds_request, reads_reply = "orlop_request" in result, re.match(r"(const )?struct orlop_reply", arguments) is not None
-        setattr(lib, name, bind(name, _type(result), types, keeps_gil=builds_request or reads_reply))
+        for item in filter(str.strip, body.split(",")):
+            name, _, given = item.partition("=")
+            constants[name.strip()] = value = int(given) if given else value + 1
+    for text in header.split("\nORLOP_API ")[1:]:
+        head, _, arguments = text.partition(");")[0].partition("(")
+        name, result = _name_and_type(head)
+        types = [_name_and_type(argument)[1] for argument in arguments.split(",") if argument != "void"]
+        builds_request = "struct orlop_request" in head
+        reads_reply = arguments.startswith(("struct orlop_reply", "const struct orlop_reply"))
+        setattr(lib, name, bind(name, result, types, keeps_gil=builds_request or reads_reply))
 
 
 lib = open_library()
@@ -131,6 +149,11 @@ class Pointers(_Finalized):
         self.pointers: list[int] = []
         taken = map(list.pop, takewhile(bool, repeat(self.pointers)))
         self._finalize = partial(list, map(free, compress(taken, _NOT_EXITING)))
+
+
+# Open sessions, locks and servers, each with the client that it needs. Dropping the last reference to one must not release its locks
+# or stop it: only close() does.
+_pinned: dict[Handle, Handle | None] = {}
 
 
 def open_stream(request: int, each: object = None) -> Handle:

@@ -1,23 +1,29 @@
 """The blocking client."""
 from __future__ import annotations
 
+__lazy_modules__ = ["orlop._operations", "orlop._types"]
+
 import ctypes as c
 import os
 from collections.abc import Sequence
+from typing import TypeVar
 
 from ._arguments import _SLICE_MS, Lease, Pairs, Path, Text, _bytes, _flag
-from ._c import borrow, lib
+from ._c import _pinned, borrow, lib
 from ._errors import Code, Error
 from ._greenlets import _hub, _waits
 from ._locks import Leadership, Lock
+from ._objects import ADD, COUNT, DELETE, GET, PAIR, PAIRS, PUT, REPLACE, REVISION, SUCCEEDED, SUM, VALUE, How, Request, call
 from ._operations import Compare, Get, Operation, Order, Txn
+from ._pairs import Pair
 from ._reply import _Reply
-from ._requests import _Requests
+from ._requests import _request_of, _Requests
 from ._scan import Scan
 from ._snapshot import _Saving
-from ._streams import Follow, Observer, Session, Watch, _pinned
-from ._types import Alarm, LeaseStatus, Member, Pair, Result, Status
+from ._streams import Follow, Observer, Session, Watch
+from ._types import Alarm, LeaseStatus, Member, Result, Status
 
+_T = TypeVar("_T")
 _GREENLET_MS = 1  # most responses take less, and then cost no switch
 
 
@@ -44,7 +50,10 @@ class Client(_Requests):
     def _call(self, request: int) -> _Reply:
         pending = c.c_void_p()
         try:
-            reply = lib.orlop_try_call(request, _SLICE_MS if _hub() is None else _GREENLET_MS, c.byref(pending))
+            if _hub() is None:
+                reply = lib.orlop_try_call(request, _SLICE_MS, c.byref(pending))
+            else:  # as an event loop, which must not wait for an embedded store's disk
+                reply = lib.orlop_try_call(request, 0, c.byref(pending)) or lib.orlop_read(pending, _GREENLET_MS)
             if not reply:
                 for wait in _waits(pending, None):
                     if reply := lib.orlop_read(pending, wait):
@@ -54,13 +63,19 @@ class Client(_Requests):
             if pending:
                 lib.orlop_close(pending)
 
+    def _ask(self, request: Request, how: How[_T]) -> _T:
+        found: _T
+        if _hub() is None and (found := call(self._handle, request, how)) is not NotImplemented:
+            return found
+        return self._call(self._build(request)).read(how)
+
     def get(self, key: Text, revision: int = 0) -> bytes | None:
         """The value of a key, now or at `revision`; None if the key does not exist."""
-        return self._call(self._get(key, REVISION=revision)).value()
+        return self._ask((GET, key, None, False, revision), VALUE)
 
     def pairs(self, prefix: Text) -> list[Pair]:
         """All pairs whose keys begin with `prefix`, sorted by key. For more than fit into memory, use scan()."""
-        return self._call(self._get(prefix, PREFIX=1)).pairs()
+        return self._ask((GET, prefix, None, True), PAIRS)
 
     def scan(self, prefix: Text, *, end: Text | None = None, revision: int = 0, keys_only: bool = False, descending: bool = False,
              limit: int = 0) -> Scan:
@@ -72,7 +87,7 @@ class Client(_Requests):
 
     def count(self, prefix: Text) -> int:
         """The number of keys that begin with `prefix`."""
-        return self._call(self._get(prefix, PREFIX=1, COUNT_ONLY=1)).count
+        return self._ask((GET, prefix, None, True, 0, True), COUNT)
 
     def revision(self) -> int:
         """The current revision of the store."""
@@ -85,7 +100,7 @@ class Client(_Requests):
         given. Other servers raise one below their minimum, 2 seconds by default. Each such put gets a lease of its own.
         docs/concepts/ttl.md says when a TTL ends.
         """
-        return self._call(self._put(key, value, lease, ttl)).revision
+        return self._ask((PUT, key, value, lease, ttl), REVISION)
 
     def put_all(self, pairs: Pairs) -> int:
         """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.
@@ -99,18 +114,18 @@ class Client(_Requests):
 
         With `in_parts`, a range of any size is deleted in several writes, and so not atomically. After an error, call it again.
         """
-        return self._call(self._delete(key, prefix, end, in_parts)).count
+        return self._ask((DELETE, key, end, prefix, False, in_parts), COUNT)
 
     def create(self, key: Text, value: Text, *, ttl: int | None = None) -> bool:
         """Puts only if the key does not exist, and returns whether it did. `ttl` is that of put()."""
-        return self._call(self._replace(key, None, value, ttl, False))._succeeded
+        return self._ask((REPLACE, key, None, value, ttl), SUCCEEDED)
 
     def replace(self, key: Text, old: Text | None, new: Text, *, ttl: int | None = None, keep_ttl: bool = False) -> bool:
         """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist.
 
         Like a put, it removes the key's TTL, unless it has `ttl` or `keep_ttl`.
         """
-        return self._call(self._replace(key, old, new, ttl, keep_ttl))._succeeded
+        return self._ask((REPLACE, key, old, new, ttl, keep_ttl), SUCCEEDED)
 
     def add(self, key: Text, n: int = 1, ttl: int | None = None) -> int:
         """Adds `n` to a decimal counter, atomically, and returns its new value. A missing key counts as 0.
@@ -118,7 +133,7 @@ class Client(_Requests):
         `ttl` applies only if the key has no TTL yet. A value that is not an integer, or a sum beyond 64 bits, raises an Error and
         changes nothing. Concurrent adds of one client to one key share a write.
         """
-        return self._call(self._add(key, n, ttl)).number("SUM")
+        return self._ask((ADD, key, n, ttl), SUM)
 
     def revoke(self, lease: Lease) -> None:
         """Ends a lease, which deletes its keys."""
@@ -156,11 +171,11 @@ class Client(_Requests):
 
     def pair(self, key: Text, revision: int = 0) -> Pair | None:
         """The key with its value, revisions, version and lease; None if it does not exist."""
-        return self._call(self._get(key, REVISION=revision)).first()
+        return self._ask((GET, key, None, False, revision), PAIR)
 
     def execute(self, operation: Operation) -> Result:
         """Runs a Get, Put, Delete or Txn."""
-        return self._call(self._operation(operation)).result(operation)
+        return self._call(self._build(_request_of(operation))).result(operation)
 
     def range(self, key: Text, end: Text | None = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
               descending: bool = False, revision: int = 0, keys_only: bool = False, count_only: bool = False,

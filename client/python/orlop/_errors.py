@@ -104,3 +104,10 @@ def _encoded(text: str) -> bytes:
 
 def _error(code: int, text: str) -> Error:
     return _CLASSES.get(lib.orlop_error_kind(code, _encoded(text)), Error)(code, text)
+
+
+def _check(reply: Any) -> None:
+    if lib.orlop_code(reply) != 0:
+        error = _error(lib.orlop_code(reply), lib.orlop_text(reply).decode(errors="replace"))
+        error.compact_revision = lib.orlop_number(reply, constants["ORLOP_COMPACT_REVISION"])
+        raise error

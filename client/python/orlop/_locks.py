@@ -1,16 +1,18 @@
 """Locks and leaderships that release themselves."""
 from __future__ import annotations
 
+__lazy_modules__ = ["orlop._operations"]
+
 from typing import TYPE_CHECKING, TypeVar
 
 from ._arguments import Text, _bytes, _Leased
-from ._c import Handle, borrow, lib
+from ._c import Handle, _pinned, borrow, lib
 from ._errors import Code, Error
 from ._lost import _Lost
 from ._operations import Compare
 from ._reply import _Reply
-from ._streams import _pinned, _Stream
-from ._types import Pair
+from ._streams import _Stream
+from ._pairs import Pair
 
 if TYPE_CHECKING:
     from ._client import Client

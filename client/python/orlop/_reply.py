@@ -1,17 +1,22 @@
 """Reads the replies of the library."""
 from __future__ import annotations
 
+__lazy_modules__ = ["orlop._operations", "orlop._types"]
+
 import ctypes as c
 import itertools
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from ._c import _Finalized, constants, lib, take
-from ._errors import Error, _error
-from ._objects import decode_all, decode_events, decode_pairs
-from ._operations import Operation, Put, Txn
-from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Result, Status
+from ._errors import _check
+from ._objects import PAIR, PAIRS, How, decode_all, decode_events, read
+from ._operations import Operation, _result
+from ._pairs import Event, Pair
+from ._types import Alarm, AlarmType, LeaseStatus, Member, Result, Status
+
+_T = TypeVar("_T")
 
 
 def _array(accessor: Callable[..., Any], reply: Any) -> list[Any]:
@@ -27,26 +32,6 @@ def _text(raw: bytes) -> str:
 
 def _urls(raw: Any) -> list[str]:
     return list(map(_text, itertools.takewhile(bool, raw)))
-
-
-def _check(reply: Any) -> None:
-    if lib.orlop_code(reply) != 0:
-        error = _error(lib.orlop_code(reply), _text(lib.orlop_text(reply)))
-        error.compact_revision = lib.orlop_number(reply, constants["ORLOP_COMPACT_REVISION"])
-        raise error
-
-
-def _result(reply: Any, operation: Operation, revision: int) -> Result:
-    if not isinstance(operation, Txn):
-        return Result(revision, decode_all(decode_pairs, reply), lib.orlop_count(reply), lib.orlop_more(reply), True, [])
-    succeeded = lib.orlop_succeeded(reply)
-    branch = operation.then if succeeded else operation.otherwise
-    if branch and not lib.orlop_answer(reply, len(branch) - 1):
-        raise Error(constants["ORLOP_INTERNAL"], "the transaction response is incomplete")
-    written = Result(revision, [], 0, False, True, [])  # a transaction may have thousands of puts, whose responses say nothing
-    return Result(revision, [], 0, False, succeeded,
-                  [written if isinstance(nested, Put) and not nested.previous else _result(lib.orlop_answer(reply, i), nested, revision)
-                   for i, nested in enumerate(branch)])
 
 
 class _Reply(_Finalized):
@@ -73,22 +58,18 @@ class _Reply(_Finalized):
     def count(self) -> int:
         return int(lib.orlop_count(self._reply))
 
-    @property
-    def _succeeded(self) -> bool:
-        return bool(lib.orlop_succeeded(self._reply))
+    def read(self, how: How[_T]) -> _T:
+        found: _T = read(self._reply, how)
+        return found
 
     def pairs(self) -> list[Pair]:
-        return decode_all(decode_pairs, self._reply)
-
-    def value(self) -> bytes | None:
-        pairs = decode_pairs(self._reply, 0, 1)
-        return pairs[0].value if pairs else None
+        return self.read(PAIRS)
 
     def events(self) -> list[Event]:
         return decode_all(decode_events, self._reply)
 
     def first(self) -> Pair | None:
-        return next(iter(self.pairs()), None)
+        return self.read(PAIR)
 
     def result(self, operation: Operation) -> Result:
         return _result(self._reply, operation, self.revision)

@@ -1,19 +1,28 @@
 """Connection options and request builders, which the blocking and the asyncio client share."""
 from __future__ import annotations
 
+__lazy_modules__ = ["orlop._operations", "orlop._types"]
+
 import ctypes as c
 import math
 import os
 from collections.abc import Callable, Mapping
-from typing import cast
 
 from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
-                         _progress_ms, _range, _ttl, _uint64, _wait_seconds)
+                         _progress_ms, _range, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._forks import _PerProcess
-from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
+from ._objects import Request, build
+from ._operations import Get, Operation
 from ._options import Endpoints, _endpoint_list, _paths, _texts
 from ._types import Alarm
+
+
+def _request_of(operation: Operation) -> Request:
+    if not isinstance(operation, Operation):
+        raise TypeError(f"expected a Get, Put, Delete or Txn, not {type(operation).__name__}")
+    request: Request = operation._as_request
+    return request
 
 
 class _Requests(_PerProcess):
@@ -70,96 +79,33 @@ class _Requests(_PerProcess):
             raise
         return request
 
-    def _get(self, key: Text, **options: int) -> int:
-        return self._with(lib.orlop_get(self._client, borrow(_bytes(key))), UNARY=1, **options)
-
-    def _put(self, key: Text, value: Text, lease: Lease, ttl: int | None = None) -> int:
-        lease = _lease(lease)
-        ttl = None if ttl is None else _ttl(ttl, lease)
-        request: int = lib.orlop_put(self._client, borrow(_bytes(key)), borrow(_bytes(value)))
-        return self._with(request, LEASE=lease, PUT_TTL=ttl or 0) if lease or ttl else request
+    def _build(self, request: Request) -> int:
+        return build(self._client, request)
 
     def _put_all(self, pairs: Pairs) -> int:
         given = [_key_and_value(pair) for pair in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
         return int(lib.orlop_put_all(self._client, (Kv * len(given))(*((borrow(k), borrow(v)) for k, v in given)), len(given)))
 
-    def _delete(self, key: Text, prefix: bool, end: Text | None, in_parts: bool) -> int:
-        return self._ranged("orlop_delete", key, end, prefix, IN_PARTS=_flag("in_parts", in_parts))
-
-    def _replace(self, key: Text, old: Text | None, new: Text, ttl: int | None, keep_ttl: bool) -> int:
-        seconds, name, value = _ttl(ttl, 0, keep_ttl), borrow(_bytes(key)), borrow(_bytes(new))
-        if old is None:
-            return self._with(lib.orlop_create(self._client, name, value), PUT_TTL=seconds)
-        return self._with(lib.orlop_replace(self._client, name, borrow(_bytes(old)), value), PUT_TTL=seconds, IGNORE_LEASE=bool(keep_ttl))
-
-    def _add(self, key: Text, n: int, ttl: int | None) -> int:
-        seconds = _ttl(ttl)
-        return self._with(lib.orlop_add(self._client, borrow(_bytes(key)), _int64("n", n)), PUT_TTL=seconds)
-
     def _watch(self, key: Text, prefix: bool, revision: int, end: Text | None, previous: bool, no_put: bool, no_delete: bool,
                progress: float | None) -> int:
-        return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous),
-                            NO_PUT=_flag("no_put", no_put), NO_DELETE=_flag("no_delete", no_delete), PROGRESS=_progress_ms(progress))
+        options = {"PREV_KV": _flag("previous", previous), "NO_PUT": _flag("no_put", no_put), "NO_DELETE": _flag("no_delete", no_delete),
+                   "PROGRESS": _progress_ms(progress)}
+        first, last = _range(key, end, prefix)
+        request = self._with(lib.orlop_watch(self._client, borrow(first)), PREFIX=bool(prefix), REVISION=revision, **options)
+        return int(lib.orlop_until(request, borrow(last))) if last else request
 
     def _scan(self, key: Text, end: Text | None, revision: int, keys_only: bool, descending: bool, limit: int) -> Callable[[], int]:
         """Checks the arguments now, and builds the request later."""
         get = Get(_bytes(key), None if end is None else _bytes(end), prefix=end is None, revision=revision, keys_only=keys_only,
                   descending=descending, limit=limit)
-        return lambda: self._ranged("orlop_get", get.key, get.end, get.prefix, REVISION=get.revision, KEYS_ONLY=bool(get.keys_only),
-                                    DESCENDING=bool(get.descending), LIMIT=get.limit)
+        return lambda: int(lib.orlop_with(self._build(get._as_request), constants["ORLOP_UNARY"], False))
 
     def _follow(self, prefix: Text) -> int:
         return self._with(lib.orlop_follow(self._client, borrow(_bytes(prefix))), PREFIX=1)
 
-    def _ranged(self, build: str, key: Text, end: Text | None, prefix: bool, **options: int) -> int:
-        first, last = _range(key, end, prefix)
-        request = self._with(getattr(lib, build)(self._client, borrow(first)), PREFIX=bool(prefix), **options)
-        return int(lib.orlop_until(request, borrow(last))) if last else request
-
-    def _operation(self, op: Operation) -> int:
-        if isinstance(op, Put):
-            request = self._put(op.key, op.value, op.lease, op.ttl)
-            if op.previous or op.keep_ttl:
-                self._with(request, PREV_KV=bool(op.previous), IGNORE_LEASE=bool(op.keep_ttl))
-            return request
-        if isinstance(op, Get):
-            order = {} if op.order == "key" and not op.descending else {
-                "SORT": constants["ORLOP_BY_" + op.order.upper()], "DESCENDING": op.descending}
-            return self._ranged("orlop_get", op.key, op.end, op.prefix, UNARY=1, LIMIT=op.limit, REVISION=op.revision,
-                                KEYS_ONLY=op.keys_only, COUNT_ONLY=op.count_only, SERIALIZABLE=op.serializable, **order)
-        if isinstance(op, Delete):
-            return self._ranged("orlop_delete", op.key, op.end, op.prefix, PREV_KV=op.previous)
-        if isinstance(op, Txn):
-            return self._txn(op)
-        raise TypeError(f"expected a Get, Put, Delete or Txn, not {type(op).__name__}")
-
-    def _add_comparison(self, txn: int, compare: Compare) -> None:
-        key, end = map(borrow, _range(compare.key, compare.end, compare.prefix))
-        relation = constants["ORLOP_" + _RELATIONS[compare.relation]]
-        if isinstance(compare.operand, int):
-            lib.orlop_txn_if(txn, key, end, constants[f"ORLOP_{compare.target.upper()}_OF"], relation, compare.operand)
-        else:
-            lib.orlop_txn_if_value(txn, key, end, relation, borrow(_bytes(cast(Text, compare.operand))))
-        if compare.prefix:
-            self._with(txn, PREFIX=1)
-
-    def _txn(self, op: Txn) -> int:
-        txn = int(lib.orlop_txn(self._client))
-        try:
-            for compare in op.when:
-                self._add_comparison(txn, compare)
-            for nested in op.then:
-                lib.orlop_txn_then(txn, self._operation(nested))
-            for nested in op.otherwise:
-                lib.orlop_txn_else(txn, self._operation(nested))
-        except BaseException:
-            lib.orlop_request_free(txn)
-            raise
-        return txn
-
-    def _timed(self, build: Callable[..., int], timeout: float | None, *arguments: object) -> int:
+    def _timed(self, new: Callable[..., int], timeout: float | None, *arguments: object) -> int:
         limit = {} if timeout is None else {"TIMEOUT_MS": _limit_ms(timeout)}
-        return self._with(build(*arguments), **limit)
+        return self._with(new(*arguments), **limit)
 
     def _compact(self, revision: int, physical: bool, timeout: float | None) -> int:
         physical = _flag("physical", physical)

@@ -6,7 +6,7 @@ from ._errors import Code, Error
 from ._greenlets import _waits
 from ._objects import decode_pairs
 from ._streams import _Stream
-from ._types import Pair
+from ._pairs import Pair
 from ._unread import _Unread
 
 

@@ -1,6 +1,8 @@
 """The embedded server."""
 from __future__ import annotations
 
+__lazy_modules__ = ["orlop._async_client", "orlop._reports", "orlop._types", "threading"]
+
 import ctypes as c
 import os
 import sys
@@ -10,7 +12,7 @@ from typing import Any, TypeVar
 
 from ._arguments import Path, _c_string, _flag, _limit_ms, _slices, _uint64
 from ._async_client import AsyncClient
-from ._c import Handle, deferred, lib, structs
+from ._c import Handle, _pinned, deferred, lib, structs
 from ._client import Client
 from ._errors import Code, Error, _error
 from ._forks import _PerProcess
@@ -18,10 +20,9 @@ from ._greenlets import _blocking
 from ._imports import logging
 from ._options import _paths, _texts
 from ._reports import _OwnThread, _Reports
-from ._streams import _pinned
 from ._types import Problem, ProblemLevel
 
-_C = TypeVar("_C", Client, AsyncClient)
+_C = TypeVar("_C", "Client", "AsyncClient")
 _AFTER_OTHER_FINALIZERS = -1000
 
 

@@ -6,22 +6,18 @@ import time
 from typing import Generic, TypeVar
 
 from ._arguments import _int64, _Leased, _wait_seconds
-from ._c import Handle, deferred, lib, open_stream
+from ._c import Handle, _pinned, deferred, lib, open_stream
 from ._errors import Code, Error
 from ._greenlets import _waits
 from ._lost import _Lost
 from ._objects import Decoder, decode_all, decode_events, decode_pairs
 from ._reply import _Reply
-from ._types import Event, Pair
+from ._pairs import Event, Pair
 from ._unread import _Unread
 from ._view import View
 
 _S = TypeVar("_S", bound="_Stream")
 _T = TypeVar("_T")
-
-# Open sessions, locks and servers, each with the client that it needs. Dropping the last reference to one must not release its locks
-# or stop it: only close() does.
-_pinned: dict[Handle, Handle | None] = {}
 
 
 class _Stream:

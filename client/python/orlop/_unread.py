@@ -1,6 +1,8 @@
 """What a stream has received and the program has not read yet."""
 from __future__ import annotations
 
+__lazy_modules__ = ["threading"]
+
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -8,9 +10,8 @@ from operator import length_hint
 from typing import Any, Generic, TypeVar
 
 from ._c import Pointers, constants, lib
-from ._errors import Error
+from ._errors import Error, _check
 from ._objects import BATCH_ITEMS, Decoder
-from ._reply import _check
 
 _T = TypeVar("_T")
 

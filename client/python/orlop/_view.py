@@ -1,6 +1,8 @@
 """A view of a watch cache."""
 from __future__ import annotations
 
+__lazy_modules__ = ["threading"]
+
 import ctypes as c
 import threading
 from collections.abc import Iterator
@@ -9,7 +11,7 @@ from ._arguments import Text, _bytes, _range
 from ._c import Handle, borrow, lib
 from ._objects import decode_pairs, find_pair
 from ._reply import _Reply
-from ._types import Pair
+from ._pairs import Pair
 from ._unread import _Unread
 
 
