@@ -1,7 +1,7 @@
 /* embedded_loads orlop|sqlite -- the loads of embedded.py in C, on stores in the working directory.
  *
- * It prints one line for each load: its name, and the process's CPU time for one repetition, in microseconds. Before the
- * large store's last load it prints an empty line and waits for one, so that the caller can look at the process. */
+ * It prints one line for each load: its name, and the process's CPU time for one repetition, in microseconds. After the
+ * large store's puts it prints an empty line and waits for one, so that the caller can look at the process. */
 #include <orlop.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -10,16 +10,17 @@
 
 #include "bench/load/values.h"
 
-enum { KEYS = 100000, BATCH = 10000, KEY_BYTES = 10, VALUE_BYTES = 100, SESSIONS = 100, TTL = 86400 };
+enum { KEYS = 100000, BATCH = 10000, KEY_BYTES = 10, PREFIX_BYTES = 4, VALUE_BYTES = 100, SESSIONS = 100, TTL = 86400 };
 
 struct engine {
     void (*open)(const char *name);
     void (*close)(void);
     void (*put)(unsigned key);
     void (*put_ttl)(unsigned key);
-    void (*load)(unsigned first, unsigned count);      /* in one transaction */
-    size_t (*get)(unsigned key);                       /* the value's length */
-    size_t (*list)(unsigned key, size_t prefix_bytes); /* the values' lengths, added up */
+    void (*load)(const unsigned *keys, unsigned count); /* in one transaction */
+    size_t (*get)(unsigned key);                        /* the value's length */
+    size_t (*list)(unsigned key, size_t prefix_bytes);  /* the values' lengths, added up */
+    size_t (*scan)(void);                               /* the same for all keys, in bounded memory */
 };
 
 static void check(bool ok, const char *what)
@@ -79,9 +80,8 @@ static void close_orlop(void)
 }
 
 /* Returns the lengths of the response's values, added up. */
-static size_t call(struct orlop_request *request)
+static size_t consume(struct orlop_reply *reply)
 {
-    struct orlop_reply *reply = orlop_call(request);
     size_t count, bytes = 0;
     const struct orlop_kv *pairs = orlop_kvs(reply, &count);
 
@@ -90,6 +90,11 @@ static size_t call(struct orlop_request *request)
         bytes += pairs[i].value.len;
     orlop_reply_free(reply);
     return bytes;
+}
+
+static size_t call(struct orlop_request *request)
+{
+    return consume(orlop_call(request));
 }
 
 static struct orlop_request *new_put(unsigned key)
@@ -107,12 +112,12 @@ static void put_ttl_orlop(unsigned key)
     call(orlop_with(new_put(key), ORLOP_PUT_TTL, TTL));
 }
 
-static void load_orlop(unsigned first, unsigned count)
+static void load_orlop(const unsigned *keys, unsigned count)
 {
     struct orlop_request *txn = orlop_txn(client);
 
-    for (unsigned key = first; key < first + count; key++)
-        orlop_txn_then(txn, new_put(key));
+    for (unsigned i = 0; i < count; i++)
+        orlop_txn_then(txn, new_put(keys[i]));
     call(txn);
 }
 
@@ -124,6 +129,17 @@ static size_t get_orlop(unsigned key)
 static size_t list_orlop(unsigned key, size_t prefix_bytes)
 {
     return call(orlop_with(orlop_get(client, (struct orlop_bytes){key_text(key), prefix_bytes}), ORLOP_PREFIX, 1));
+}
+
+static size_t scan_orlop(void)
+{
+    struct orlop_stream *s = orlop_open(orlop_with(orlop_get(client, orlop_str("key/")), ORLOP_PREFIX, 1), NULL, NULL);
+    size_t bytes = 0;
+
+    for (struct orlop_reply *page; (page = orlop_next(s, -1)) != NULL;)
+        bytes += consume(page);
+    orlop_close(s);
+    return bytes;
 }
 
 /* --- SQLite --------------------------------------------------------------------------------------------------------- */
@@ -196,11 +212,11 @@ static void put_ttl_sqlite(unsigned key)
     run(s);
 }
 
-static void load_sqlite(unsigned first, unsigned count)
+static void load_sqlite(const unsigned *keys, unsigned count)
 {
     execute("BEGIN");
-    for (unsigned key = first; key < first + count; key++)
-        put_sqlite(key);
+    for (unsigned i = 0; i < count; i++)
+        put_sqlite(keys[i]);
     execute("COMMIT");
 }
 
@@ -224,13 +240,29 @@ static size_t list_sqlite(unsigned key, size_t prefix_bytes)
     return run(s);
 }
 
+static size_t scan_sqlite(void)
+{
+    return list_sqlite(0, PREFIX_BYTES);
+}
+
 /* --- the loads ------------------------------------------------------------------------------------------------------ */
 
 static const struct engine *engine;
+static unsigned order[KEYS]; /* in which the keys are loaded */
+
+static void shuffle_order(void)
+{
+    for (unsigned i = KEYS - 1; i > 0; i--) {
+        const unsigned other = draw() % (i + 1), key = order[other];
+
+        order[other] = order[i];
+        order[i] = key;
+    }
+}
 
 static void load_batch(unsigned i)
 {
-    engine->load(i * BATCH, BATCH);
+    engine->load(&order[(size_t)i * BATCH], BATCH);
 }
 
 static void get(unsigned i)
@@ -249,6 +281,18 @@ static void list_1000(unsigned i)
 {
     (void)i;
     check(engine->list(draw() % KEYS, KEY_BYTES - 3) == (size_t)1000 * VALUE_BYTES, "a list lacks keys");
+}
+
+static void list_all(unsigned i)
+{
+    (void)i;
+    check(engine->list(0, PREFIX_BYTES) == (size_t)KEYS * VALUE_BYTES, "a list lacks keys");
+}
+
+static void scan_all(unsigned i)
+{
+    (void)i;
+    check(engine->scan() == (size_t)KEYS * VALUE_BYTES, "a scan lacks keys");
 }
 
 static void put(unsigned i)
@@ -277,25 +321,46 @@ static double cpu_us(void)
     return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
 }
 
-static void measure(const char *name, void (*load)(unsigned i), unsigned count)
+static double time_of(void (*load)(unsigned i), unsigned count)
 {
     const double began = cpu_us();
 
     for (unsigned i = 0; i < count; i++)
         load(i);
-    printf("%s %f\n", name, (cpu_us() - began) / count);
+    return (cpu_us() - began) / count;
+}
+
+static void measure(const char *name, void (*load)(unsigned i), unsigned count)
+{
+    printf("%s %f\n", name, time_of(load, count));
+}
+
+/* In turns, so that both meet the same caches and the same background work. */
+static void measure_all_keys(unsigned count)
+{
+    double scan_us = 0, list_us = 0;
+
+    for (unsigned i = 0; i <= count; i++) {
+        const double scan_once = time_of(scan_all, 1), list_once = time_of(list_all, 1);
+
+        scan_us += i > 0 ? scan_once : 0; /* the first pass reads the files */
+        list_us += i > 0 ? list_once : 0;
+    }
+    printf("scan_all %f\nlist_all %f\n", scan_us / count, list_us / count);
 }
 
 int main(int argc, char **argv)
 {
-    static const struct engine orlop = {open_orlop, close_orlop, put_orlop, put_ttl_orlop,
-                                        load_orlop, get_orlop,   list_orlop},
-                               sqlite = {open_sqlite, close_sqlite, put_sqlite, put_ttl_sqlite,
-                                         load_sqlite, get_sqlite,   list_sqlite};
+    static const struct engine orlop = {open_orlop, close_orlop, put_orlop,  put_ttl_orlop,
+                                        load_orlop, get_orlop,   list_orlop, scan_orlop},
+                               sqlite = {open_sqlite, close_sqlite, put_sqlite,  put_ttl_sqlite,
+                                         load_sqlite, get_sqlite,   list_sqlite, scan_sqlite};
 
     check(argc == 2, "usage: embedded_loads orlop|sqlite");
     draw_state = load_seed();
     engine = strcmp(argv[1], "orlop") == 0 ? &orlop : &sqlite;
+    for (unsigned key = 0; key < KEYS; key++)
+        order[key] = key;
     engine->open("large");
     measure("load", load_batch, KEYS / BATCH);
     engine->close();
@@ -309,9 +374,16 @@ int main(int argc, char **argv)
     (void)getchar();
     measure("put_ttl", put_ttl, 1000);
     engine->close();
+    engine->open("large");
+    measure_all_keys(15);
+    engine->close();
     engine->open("small");
-    engine->load(0, 100);
+    engine->load(order, 100);
     engine->close();
     measure("open", open_get_close, 30);
+    shuffle_order();
+    engine->open("shuffled");
+    measure("load_random", load_batch, KEYS / BATCH);
+    engine->close();
     return 0;
 }

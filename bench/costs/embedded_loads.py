@@ -1,9 +1,10 @@
 """embedded_loads.py orlop|sqlite -- the same loads and output as embedded_loads.c, in Python."""
+import asyncio
 import random
 import sqlite3
 import sys
 import time
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Iterable, Sized
 from typing import Optional
 
 import orlop
@@ -36,6 +37,21 @@ class Orlop:
 
     def pairs(self, prefix: bytes) -> Sized:
         return self.client.pairs(prefix)
+
+    def scan(self) -> Iterable[object]:
+        return self.client.scan(b"key/")
+
+    async def measure_cached_gets(self, wanted: list[bytes]) -> None:
+        async with self.server.async_client() as client:
+            for each in wanted:
+                check(self.client.get(each), VALUE_BYTES)
+            began = time.process_time()
+            for each in wanted:
+                self.client.get(each)
+            began = report("get_cached", began, len(wanted))
+            for each in wanted:
+                await client.get(each)
+            report("get_async", began, len(wanted))
 
 
 class Sqlite:
@@ -71,6 +87,9 @@ class Sqlite:
     def pairs(self, prefix: bytes) -> Sized:
         return self.db.execute("SELECT key, value FROM kv WHERE key >= ? AND key < ?", (prefix, prefix + b"\xff")).fetchall()
 
+    def scan(self) -> Iterable[object]:
+        return self.db.execute("SELECT key, value FROM kv")
+
 
 def key(number: int) -> bytes:
     return b"key/%06d" % number
@@ -89,11 +108,21 @@ def check(found: Optional[Sized], length: int) -> None:
         sys.exit("embedded_loads.py: a read has not found its keys")
 
 
+def report(name: str, began: float, count: int) -> float:
+    """Returns the time at which the next load begins."""
+    print(name, (time.process_time() - began) * 1e6 / count)
+    return time.process_time()
+
+
 def measure(name: str, load: Callable[..., None], inputs: list[tuple[object, ...]]) -> None:
     began = time.process_time()
     for each in inputs:
         load(*each)
-    print(name, (time.process_time() - began) * 1e6 / len(inputs))
+    report(name, began, len(inputs))
+
+
+def batches(numbers: list[int]) -> list[tuple[object, ...]]:
+    return [([(key(number), value()) for number in numbers[first:first + BATCH]],) for first in range(0, KEYS, BATCH)]
 
 
 def main(engine: type[Orlop] | type[Sqlite]) -> None:
@@ -102,9 +131,12 @@ def main(engine: type[Orlop] | type[Sqlite]) -> None:
         check(small.get(wanted), VALUE_BYTES)
         small.close()
 
+    def scan_all() -> None:
+        check(range(sum(1 for _ in store.scan())), KEYS)
+
     random.seed(1)
     store = engine("large")
-    measure("load", store.load, [([(key(first + i), value()) for i in range(BATCH)],) for first in range(0, KEYS, BATCH)])
+    measure("load", store.load, batches(list(range(KEYS))))
     store.close()
     store = engine("large")
     measure("get", lambda wanted: check(store.get(wanted), VALUE_BYTES), [(each,) for each in keys(30000)])
@@ -114,10 +146,20 @@ def main(engine: type[Orlop] | type[Sqlite]) -> None:
     input("\n")
     measure("put_ttl", store.put_ttl, [(key(i % SESSIONS), value()) for i in range(1000)])
     store.close()
+    store = engine("large")
+    scan_all()  # fills the caches for both
+    measure("scan_all", scan_all, [()] * 3)
+    measure("list_all", lambda: check(store.pairs(b"key/"), KEYS), [()] * 3)
+    if isinstance(store, Orlop):
+        asyncio.run(store.measure_cached_gets(keys(SESSIONS) * 100))
+    store.close()
     store = engine("small")
     store.load([(key(i), value()) for i in range(100)])
     store.close()
     measure("open", open_get_close, [(key(i),) for i in range(30)])
+    store = engine("shuffled")
+    measure("load_random", store.load, batches(random.sample(range(KEYS), KEYS)))
+    store.close()
 
 
 if __name__ == "__main__":

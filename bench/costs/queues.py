@@ -1,13 +1,12 @@
 """A queue in an embedded store, beside SQLite and etcd, at two sizes."""
 import contextlib
 import itertools
-import os
 import subprocess
 import sys
 
-from costs.embedded import LIBRARY
+from costs.embedded import environment
 from lib.report import ratio, table
-from lib.servers import ROOT, Process, Run, await_rest, median, say, scratch
+from lib.servers import BUILD, ROOT, Process, Run, await_rest, median, say, scratch
 
 ENGINES = {"sqlite": "SQLite", "etcd": "etcd", "orlop": "orlop"}
 STEPS = "fill", "drain from the head", "drain from a cursor", "compact"
@@ -18,7 +17,7 @@ def costs(engine: str, items: int, start: str) -> list[float]:
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(Run("etcd", ["--max-txn-ops=1000"]))] if engine == "etcd" else []
         command = [sys.executable, "-B", f"{ROOT}/bench/costs/queue_loads.py", servers[0].url if servers else engine, str(items), start]
-        program = stack.enter_context(subprocess.Popen(command, cwd=stack.enter_context(scratch()), env=os.environ | LIBRARY, text=True,
+        program = stack.enter_context(subprocess.Popen(command, cwd=stack.enter_context(scratch()), env=environment(BUILD), text=True,
                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         assert program.stdin and program.stdout
         processes, marks = [*servers, Process(program.pid)], []

@@ -207,6 +207,7 @@ LOADS = [
     Load("get", 1),
     Load("list", MOST),
     Load("scan", MOST),
+    Load("scan_copies", MOST, EMBEDDED),  # the program may keep each pair
     Load("watch", MOST, CLIENTS),
     Load("follow", MOST, ("Go",)),  # Python's takes no range
     Load("view_prefix", 1, MAIN_CLIENTS, instead="list"),

@@ -19,11 +19,18 @@ const (
 type tally struct {
 	items, sum int
 	lock       string // no other thread takes it
+	kept       [2][]byte
 }
 
 func (t *tally) add(key, value []byte) {
 	t.items++
 	t.sum += int(key[len(key)-1]) + len(value)
+}
+
+// keep is add for a copy, which the compiler must not leave out or put on the stack.
+func (t *tally) keep(key, value []byte) {
+	t.kept = [2][]byte{key, value}
+	t.add(key, value)
 }
 
 func (t *tally) addCreated(created bool) {

@@ -26,6 +26,15 @@ func loadsOf(c *orlop.Client) map[string]load {
 			t.add(pair.Key, pair.Value)
 		}
 	}
+	scan := func(first, end int, t *tally) {
+		pairs := c.Scan(ctx, orlop.Get{Keys: between(first, end)})
+		defer pairs.Close()
+		for pairs.Next() {
+			pair := pairs.Pair()
+			t.add(pair.Key, pair.Value)
+		}
+		check(pairs.Err())
+	}
 	return map[string]load{
 		"get": func(first, _ int, t *tally) {
 			t.add(keys[first], must(c.Get(keyTexts[first])))
@@ -35,15 +44,8 @@ func loadsOf(c *orlop.Client) map[string]load {
 				t.add(pair.Key, pair.Value)
 			}
 		},
-		"scan": func(first, end int, t *tally) {
-			scan := c.Scan(ctx, orlop.Get{Keys: between(first, end)})
-			defer scan.Close()
-			for scan.Next() {
-				pair := scan.Pair()
-				t.add(pair.Key, pair.Value)
-			}
-			check(scan.Err())
-		},
+		"scan":        scan,
+		"scan_copies": scan, // a Scan has no way to borrow
 		"watch": func(first, end int, t *tally) {
 			watch := c.WatchContext(ctx, between(first, end), orlop.WatchOptions{Revision: 1})
 			defer watch.Close()

@@ -3,7 +3,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::LazyLock;
 use std::time::UNIX_EPOCH;
-use std::{env, fs, io, thread};
+use std::{env, fs, hint, io, thread};
 
 pub type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -30,6 +30,12 @@ impl Tally {
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         self.items += 1;
         self.sum += usize::from(key[key.len() - 1]) + value.len();
+    }
+
+    /// For a copy, which the compiler must not leave out.
+    pub fn keep(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        let (key, value) = hint::black_box((key, value));
+        self.add(&key, &value);
     }
 
     pub fn add_counter(&mut self, value: usize) {

@@ -16,6 +16,12 @@ fn call(client: &Client, session: Option<&Session>, load: &str, pairs: &Pairs, r
                 tally.add(pair.key(), pair.value());
             }
         }
+        "scan_copies" => {
+            for pair in client.scan(Get::new(keys()))? {
+                let pair = pair?;
+                tally.keep(pair.key, pair.value);
+            }
+        }
         "watch" => {
             let (mut watch, goal) = (client.watch_keys(keys(), WatchOptions::new().revision(1)), tally.items + range.len());
             while tally.items < goal {

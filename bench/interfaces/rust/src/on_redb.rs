@@ -1,4 +1,4 @@
-//! The loads on redb, whose default is to sync every commit. No read copies a key or a value.
+//! The loads on redb, whose default is to sync every commit. Only scan_copies copies a key or a value.
 use std::ops::Range;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -47,6 +47,12 @@ fn call(db: &Database, load: &str, pairs: &Pairs, range: Range<usize>, tally: &m
             for pair in db.begin_read()?.open_table(PAIRS)?.range(key..pairs.key(range.end))? {
                 let (key, value) = pair?;
                 tally.add(key.value(), value.value());
+            }
+        }
+        "scan_copies" => {
+            for pair in db.begin_read()?.open_table(PAIRS)?.range(key..pairs.key(range.end))? {
+                let (key, value) = pair?;
+                tally.keep(key.value().to_vec(), value.value().to_vec());
             }
         }
         "put" | "put_ttl" | "txn" => {

@@ -17,7 +17,7 @@ func putExpiring(tx *bolt.Tx, key, value []byte) error {
 	return tx.Bucket(pairsBucket).Put(key, value)
 }
 
-// bbolt's bytes are valid only during their transaction, so a get and a list copy them. A scan does not.
+// bbolt's bytes are valid only during their transaction, so a get, a list and scan_copies copy them. A scan does not.
 func openBolt(path string) (map[string]load, func()) {
 	db := must(bolt.Open(path, 0o600, nil))
 	check(db.Update(func(tx *bolt.Tx) error {
@@ -61,8 +61,11 @@ func openBolt(path string) (map[string]load, func()) {
 			}
 		},
 		"scan": func(first, end int, t *tally) { visit(first, end, t.add) },
-		"put":  write,
-		"txn":  write,
+		"scan_copies": func(first, end int, t *tally) {
+			visit(first, end, func(key, value []byte) { t.keep(bytes.Clone(key), bytes.Clone(value)) })
+		},
+		"put": write,
+		"txn": write,
 		"put_ttl": func(first, _ int, t *tally) {
 			check(db.Update(func(tx *bolt.Tx) error { return putExpiring(tx, keys[first], values[first]) }))
 			t.add(keys[first], values[first])
