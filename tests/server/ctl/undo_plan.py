@@ -155,6 +155,31 @@ def a_newer_object_is_deleted_only_with_all_that_needs_it() -> None:
 
 
 @test
+def no_undo_makes_kubernetes_erase_a_volume() -> None:
+    c, db, claim, volume = Cluster(), key("statefulsets", "db"), key("persistentvolumeclaims", "data"), "/registry/persistentvolumes/disk"
+
+    def store_volume(policy: str) -> str:
+        return c.store(volume, spec={"claimRef": {"namespace": "shop", "name": "data", "uid": claim},
+                                     "persistentVolumeReclaimPolicy": policy})
+
+    empty, unclaimed = c.store(db), store_volume("Delete")
+    claimed = c.store(claim, db, spec={"volumeName": "disk"})
+    has(c.refusal(claim, empty), "would also delete volume disk with its data")
+    store_volume("Retain")
+    has(c.restore("/registry/", "--prefix", unclaimed, status=1), "would also delete volume disk")  # the old policy returns
+    c.restore("/registry/", "--prefix", empty)
+    expect_equal((c.read(claim), c.read(volume)), (None, None), "a claim that is deleted with its volume")
+    has(c.refusal(volume, claimed), "its claim shop/data is gone")
+    c.delete(db)
+    c.restore("/registry/", "--prefix", claimed, "--max-txn-ops=1")
+    first, second = (json.loads(c.member.ctl("dump", name))["mod_revision"] for name in (claim, volume))
+    expect(first < second, "the volume precedes its claim")
+    store_volume("Retain")
+    c.restore(claim, empty)
+    expect_equal(c.read(claim), None, "the claim of a volume that is retained")
+
+
+@test
 def no_two_services_share_an_address() -> None:
     c, web, other = Cluster(), key("services/specs", "web"), key("services/specs", "other")
     specs: list[dict[str, Any]] = [{"clusterIP": "10.0.0.1"}, {"clusterIPs": ["10.0.0.2", "fd00::2"]}, {"ports": [{"nodePort": 30080}]}]

@@ -1,11 +1,12 @@
 /* Controllers run while the objects are written, so the order matters:
  *   1. Deletes come first, to make room under a quota. Those of namespaces and owners lead, so that no controller creates
- *      again what was deleted.
+ *      again what was deleted. So do those of volumes, which Kubernetes would erase once their claims are gone.
  *   2. A namespace comes next, and with it the default ServiceAccount, which a controller would create empty.
  *   3. Claims and configuration precede the workloads: a StatefulSet creates the claims that it does not find.
  *   4. Dependents directly follow their owners, so that they exist before a controller misses them.
  *   5. Opaque objects come last, because their owners are not known.
- *   6. A token follows all service accounts, because Kubernetes deletes one whose account it does not find.
+ *   6. A token follows all service accounts, because Kubernetes deletes one whose account it does not find. Likewise,
+ *      a volume follows all claims.
  *   7. The garbage collector remembers deleted owners. If it sees a dependent before its owner, it checks that owner's
  *      owner against this memory. So each further generation is a wave of its own, which is written after a pause.
  *   8. So is a CRD: until the API server has seen it, the garbage collector is told that its objects do not exist. */
@@ -14,7 +15,7 @@
 
 #include "cmd/orlopctl/restore/undo/plan.h"
 
-enum { RANK_ACCOUNT = PLAN_RANK_DEFAULT_ACCOUNT + 1, RANK_OTHER, RANK_CUSTOM, RANK_WORKLOAD, RANK_OPAQUE };
+enum { RANK_ACCOUNT = PLAN_RANK_DEFAULT_ACCOUNT + 1, RANK_OTHER, RANK_CUSTOM, RANK_WORKLOAD, RANK_OPAQUE, RANK_LAST };
 enum { GENERATIONS_MAX = 100 }; /* of owners, which are placed recursively */
 
 static bool is_subject(const struct plan *p, const struct plan_object *o)
@@ -43,7 +44,7 @@ static unsigned rank_of_write(struct plan *p, const struct plan_object *o)
 
 static unsigned rank_of_delete(const struct plan_object *o)
 {
-    if (object_is(&o->name, OBJECT_NAMESPACES, OBJECT_CRDS))
+    if (object_is(&o->name, OBJECT_NAMESPACES, OBJECT_CRDS, "persistentvolumes"))
         return 0;
     if (o->now.meta.owner_count == 0)
         return 1;
@@ -95,23 +96,32 @@ static bool may_be_token(struct plan *p, const struct plan_object *o)
                                               BYTES_LIT("kubernetes.io/service-account-token"));
 }
 
-static void place_tokens(struct plan *p)
+static unsigned last_wave_of(const struct plan *p, const char *resource)
 {
     unsigned wave = 0;
 
     for (size_t i = 0; i < p->write_count; i++)
-        if (object_is(&p->writes[i]->name, "serviceaccounts") && p->writes[i]->wave > wave)
-            wave = p->writes[i]->wave;
+        if (object_is(&p->writes[i]->name, resource))
+            wave = MAX(wave, p->writes[i]->wave);
+    return wave;
+}
+
+static void place_tokens_and_volumes(struct plan *p)
+{
+    const unsigned of_accounts = last_wave_of(p, "serviceaccounts"),
+                   of_claims = last_wave_of(p, "persistentvolumeclaims");
+
     for (size_t i = 0; i < p->write_count; i++) {
         struct plan_object *o = p->writes[i];
+        const bool needs_claim = object_is(&o->name, "persistentvolumes") && o->action != ACTION_DELETE;
 
         o->needs_account = may_be_token(p, o);
         arena_reset(&p->scratch);
-        if (!o->needs_account)
+        if (!o->needs_account && !needs_claim)
             continue;
-        o->rank = RANK_OPAQUE;
+        o->rank = RANK_LAST;
         o->root = o;
-        o->wave = MAX(wave, o->wave);
+        o->wave = MAX(needs_claim ? of_claims : of_accounts, o->wave);
     }
 }
 
@@ -143,6 +153,6 @@ void plan_order(struct plan *p)
         place(p, p->writes[i], 0);
         arena_reset(&p->scratch);
     }
-    place_tokens(p);
+    place_tokens_and_volumes(p);
     qsort(p->writes, p->write_count, sizeof *p->writes, by_order);
 }

@@ -302,6 +302,8 @@ void plan_decide_again(struct plan *p)
     if (p->is_forced)
         return;
     live_deinit(&p->live);
+    buf_clear(&p->volumes);
+    p->knows_volumes = false;
     PLAN_EACH(o, p)
         o->knows_now &= o->fate != FATE_NONE && o->fate != FATE_SAME && o->fate != FATE_STAYS;
     plan_apply_rules(p);

@@ -11,6 +11,7 @@
  *      controller has made for a removed owner, such as its pods: the garbage collector ends those gracefully.
  *   2. No two Services share a cluster IP or a node port, and no object lacks its namespace or CRD.
  *   3. A live object whose spec has changed has a higher generation (update.h).
+ * Nor does a plan make Kubernetes delete the data of a volume.
  *
  * An opaque object is written as it was, unless that endangers a volume, or the plan lacks its namespace or CRD.
  * Every function ends the program on an error. */
@@ -160,6 +161,10 @@ const char *plan_obstacle(struct plan *p, struct plan_object *o); /* to its acti
 void plan_note_losses(struct plan *p, struct plan_object *o);
 
 /* --- volumes.c */
+/* The name of the volume whose data Kubernetes would delete with this live claim. Empty: there is none. */
+struct bytes plan_volume_deleted_with(struct plan *p, const struct plan_object *claim);
+/* The claim without which Kubernetes would delete this earlier volume, and its namespace. No UID: there is none. */
+struct object_owner plan_claim_needed_by(struct plan *p, const struct plan_object *volume, struct bytes *space);
 /* Why the volume of this earlier claim cannot return with it. NULL: it can, or there was none. */
 const char *plan_volume_loss(struct plan *p, const struct plan_object *claim);
 /* For a claim or volume that was created again: why the new one must stay. NULL: it need not, and `volume` is set. */

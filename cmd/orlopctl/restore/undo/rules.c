@@ -54,27 +54,28 @@ static bool is_of_kind(const struct object_name *n, struct bytes kind)
     return true;
 }
 
-static bool may_be_owner(const struct plan_object *o, const struct object_owner *owner, const struct object_name *n)
+static bool may_be_owner(struct bytes space, const struct object_owner *owner, const struct object_name *n)
 {
-    return bytes_eq(n->name, owner->name) && (n->space.len == 0 || bytes_eq(n->space, o->name.space)) &&
+    return bytes_eq(n->name, owner->name) && (n->space.len == 0 || bytes_eq(n->space, space)) &&
            is_of_kind(n, owner->kind);
 }
 
 /* An opaque object with the owner's kind and name may be that owner. */
-static bool has_opaque_owner(struct plan *p, const struct plan_object *o, const struct object_owner *owner)
+static bool has_opaque_owner(struct plan *p, struct bytes space, const struct object_owner *owner)
 {
     const struct ties named = live_ties(&p->live, TIE_OPAQUE, owner->name);
 
     for (const struct tie *t = named.first; t != named.end; t++)
-        if (may_be_owner(o, owner, &t->object->name) && !is_deleted(p, t->object))
+        if (may_be_owner(space, owner, &t->object->name) && !is_deleted(p, t->object))
             return true;
     for (size_t i = 0; i < p->count && !p->by_uid[i]->then.meta.readable; i++)
-        if (is_written(p->by_uid[i]) && will_last(p->by_uid[i]) && may_be_owner(o, owner, &p->by_uid[i]->name))
+        if (is_written(p->by_uid[i]) && will_last(p->by_uid[i]) && may_be_owner(space, owner, &p->by_uid[i]->name))
             return true;
     return false;
 }
 
-static bool has_owner(struct plan *p, const struct plan_object *o, const struct object_owner *owner)
+/* `space` is the namespace in which the reference holds. */
+static bool has_owner(struct plan *p, struct bytes space, const struct object_owner *owner)
 {
     struct plan_object *planned = plan_find_uid(p, owner->uid);
     struct ties found;
@@ -89,7 +90,7 @@ static bool has_owner(struct plan *p, const struct plan_object *o, const struct 
     found = live_ties(&p->live, TIE_UID, owner->uid);
     if (found.first != found.end)
         return !found.first->object->meta.deleting && !is_removed(p, found.first->object);
-    return has_opaque_owner(p, o, owner);
+    return has_opaque_owner(p, space, owner);
 }
 
 /* Sets `lost_owners`. Returns whether the garbage collector would find none of its owners. */
@@ -100,7 +101,7 @@ static bool has_lost_all_owners(struct plan *p, struct plan_object *o)
     size_t lost = 0;
 
     for (size_t i = 0; i < count; i++) {
-        marks[i] = !has_owner(p, o, &o->then.meta.owners[i]);
+        marks[i] = !has_owner(p, o->name.space, &o->then.meta.owners[i]);
         lost += marks[i];
     }
     o->lost_owners = lost == 0 || lost == count ? NULL : memcpy(arena_alloc(&p->c->arena, count), marks, count);
@@ -329,6 +330,36 @@ static const char *user_obstacle(struct plan *p, const struct plan_object *o)
     return NULL;
 }
 
+/* --- the data of volumes ---------------------------------------------------------------------- */
+
+static const char *data_obstacle(struct plan *p, const struct plan_object *o)
+{
+    const struct bytes volume =
+        object_is(&o->name, "persistentvolumeclaims") ? plan_volume_deleted_with(p, o) : (struct bytes){0};
+
+    return volume.len == 0
+               ? NULL
+               : ctl_text(p->c,
+                          "deleting it would also delete volume %.*s with its data; if you want that, use kubectl",
+                          TEXT(volume));
+}
+
+static const char *volume_obstacle(struct plan *p, struct plan_object *o)
+{
+    struct object_owner claim;
+    struct bytes space;
+
+    if (!object_is(&o->name, "persistentvolumes") || o->merges)
+        return NULL;
+    claim = plan_claim_needed_by(p, o, &space);
+    if (claim.uid.len == 0 || has_owner(p, space, &claim))
+        return NULL;
+    return ctl_text(p->c,
+                    "Kubernetes would delete it with its data, because its claim %.*s/%.*s is gone or has "
+                    "another UID; restore that first",
+                    TEXT(space), TEXT(claim.name));
+}
+
 /* --- all rules -------------------------------------------------------------------------------- */
 
 static const char *removal_obstacle(struct plan *p, struct plan_object *o)
@@ -345,13 +376,13 @@ static const char *removal_obstacle(struct plan *p, struct plan_object *o)
 
 const char *plan_obstacle(struct plan *p, struct plan_object *o)
 {
-    static const char *(*const rules[])(struct plan *p, struct plan_object *o) = {container_obstacle, removal_obstacle,
-                                                                                  owner_obstacle, address_obstacle};
+    static const char *(*const rules[])(struct plan *p, struct plan_object *o) = {
+        container_obstacle, removal_obstacle, owner_obstacle, address_obstacle, volume_obstacle};
     const char *why = NULL;
 
     assert(o->fate == FATE_WRITE);
     if (o->action == ACTION_DELETE)
-        return user_obstacle(p, o) ?: dependent_obstacle(p, o);
+        return user_obstacle(p, o) ?: data_obstacle(p, o) ?: dependent_obstacle(p, o);
     for (size_t i = 0; why == NULL && i < ARRAY_LEN(rules); i++)
         why = rules[i](p, o);
     return why;

@@ -1,4 +1,6 @@
-/* The volumes of claims. An earlier claim replaces one that was created again only if its own volume still waits for it.
+/* The volumes of claims. Kubernetes deletes the data of a volume whose claim is gone, unless its policy is Retain.
+ *
+ * An earlier claim replaces one that was created again only if its own volume still waits for it.
  * The new claim's volume is set to Retain before that, so the volume controller releases it and keeps its data. */
 #include <stdlib.h>
 
@@ -9,7 +11,6 @@
 #define TEXT(b) (int)(b).len, (const char *)(b).data
 
 static const struct object_field volume_holder[] = {{2, "spec"}, {4, "claimRef"}, {4, "uid"}, {0}};
-static const struct object_field volume_policy[] = {{2, "spec"}, {5, "persistentVolumeReclaimPolicy"}, {0}};
 
 struct volume {
     struct bytes key, value;
@@ -65,6 +66,39 @@ static struct bytes volume_name(struct plan *p, const struct plan_version *claim
     return object_volume_name(&p->scratch, plan_read(p, claim));
 }
 
+static bool is_retained(struct plan *p, struct bytes volume)
+{
+    static const struct object_field policy[] = {{2, "spec"}, {5, "persistentVolumeReclaimPolicy"}, {0}};
+
+    return bytes_eq(object_text(&p->scratch, volume, policy), BYTES_LIT("Retain"));
+}
+
+struct bytes plan_volume_deleted_with(struct plan *p, const struct plan_object *claim)
+{
+    const struct bytes name = volume_name(p, &claim->now);
+    const struct volume v = name.len == 0 ? (struct volume){0} : find_volume(p, name);
+    const struct plan_object *planned = plan_find(p, v.key);
+    const bool is_written = planned != NULL && planned->fate == FATE_WRITE;
+
+    if (v.mod_revision <= 0 || (is_written && planned->action == ACTION_DELETE))
+        return (struct bytes){0};
+    return is_retained(p, v.value) && (!is_written || is_retained(p, plan_new_value(p, planned))) ? (struct bytes){0}
+                                                                                                  : name;
+}
+
+struct object_owner plan_claim_needed_by(struct plan *p, const struct plan_object *volume, struct bytes *space)
+{
+    static const struct object_field claim_space[] = {{2, "spec"}, {4, "claimRef"}, {2, "namespace"}, {0}},
+                                     claim_name[] = {{2, "spec"}, {4, "claimRef"}, {3, "name"}, {0}};
+    const struct bytes value = plan_read(p, &volume->then);
+
+    if (is_retained(p, value))
+        return (struct object_owner){0};
+    *space = object_text(&p->scratch, value, claim_space);
+    return (struct object_owner){object_text(&p->scratch, value, volume_holder), BYTES_LIT("PersistentVolumeClaim"),
+                                 object_text(&p->scratch, value, claim_name)};
+}
+
 const char *plan_volume_loss(struct plan *p, const struct plan_object *claim)
 {
     const struct bytes name = volume_name(p, &claim->then);
@@ -91,7 +125,7 @@ static const char *old_volume_obstacle(struct plan *p, const struct plan_object 
         return "the old claim had no volume";
     if (loss != NULL)
         return ctl_text(p->c, "the old claim's %s", loss);
-    if (!bytes_eq(object_text(&p->scratch, find_volume(p, name).value, volume_policy), BYTES_LIT("Retain")))
+    if (!is_retained(p, find_volume(p, name).value))
         return ctl_text(p->c,
                         "the old claim's volume %.*s is encrypted, or lacks the policy Retain, so it may "
                         "be deleted at any time",
