@@ -180,6 +180,18 @@ def no_undo_makes_kubernetes_erase_a_volume() -> None:
 
 
 @test
+def a_newer_opaque_object_is_not_deleted_if_it_may_own_a_claim() -> None:
+    c, db, claim = Cluster(), key("statefulsets", "db"), key("persistentvolumeclaims", "data")
+    then = f"--rev={c.member.put(key('persistentvolumeclaims', 'older'), 'k8s:enc:aescbc:v1:key:sealed')}"
+    wanted = c.member.contents()
+    c.member.put(db, "k8s:enc:aescbc:v1:key:sealed")
+    c.store(claim, "the UID of db")
+    has(c.refusal(db, then), f"deleting it could delete {claim}")
+    c.restore("/registry/", "--prefix", then)
+    expect_equal(c.member.contents(), wanted, "the keys")
+
+
+@test
 def no_two_services_share_an_address() -> None:
     c, web, other = Cluster(), key("services/specs", "web"), key("services/specs", "other")
     specs: list[dict[str, Any]] = [{"clusterIP": "10.0.0.1"}, {"clusterIPs": ["10.0.0.2", "fd00::2"]}, {"ports": [{"nodePort": 30080}]}]

@@ -278,6 +278,16 @@ static bool has_unknown_owner(struct plan *p, const struct live_object *o, unsig
     return !o->meta.readable;
 }
 
+/* A deletion concerns only claims that the object may have made, or no prefix of an encrypted cluster could be restored. */
+static bool is_at_risk(const struct plan *p, const struct plan_object *o, const struct live_object *claim)
+{
+    if (o->name.space.len > 0 && !bytes_eq(o->name.space, claim->name.space))
+        return false;
+    if (o->action == ACTION_DELETE)
+        return claim->create_revision > o->now.create_revision && !is_deleted(p, claim);
+    return !claim->meta.readable || !is_removed(p, claim);
+}
+
 /* Claims are owned by StatefulSets, pods and custom resources, in their namespace or without one. */
 static const struct live_object *find_possible_claim(struct plan *p, const struct plan_object *o)
 {
@@ -288,8 +298,7 @@ static const struct live_object *find_possible_claim(struct plan *p, const struc
     claims = live_ties(&p->live, TIE_STORAGE, (struct bytes){0});
     p->visit++;
     for (const struct tie *t = claims.first; t != claims.end; t++)
-        if ((o->name.space.len == 0 || bytes_eq(o->name.space, t->object->name.space)) &&
-            !(t->object->meta.readable && is_removed(p, t->object)) && has_unknown_owner(p, t->object, 0))
+        if (is_at_risk(p, o, t->object) && has_unknown_owner(p, t->object, 0))
             return t->object;
     return NULL;
 }
@@ -307,10 +316,10 @@ static const char *dependent_obstacle(struct plan *p, const struct plan_object *
                    ? ctl_text(p->c, "deleting it would also delete %.*s, which it owns; if you want that, use kubectl",
                               TEXT(found->key))
                    : ctl_text(p->c, "replacing it would delete %.*s, which it owns", TEXT(found->key));
-    found = o->created_again ? find_possible_claim(p, o) : NULL;
-    return found == NULL
-               ? NULL
-               : ctl_text(p->c, "replacing it could delete %.*s, whose owner cannot be read", TEXT(found->key));
+    found = o->created_again || !o->now.meta.readable ? find_possible_claim(p, o) : NULL;
+    return found == NULL ? NULL
+                         : ctl_text(p->c, "%s it could delete %.*s, whose owner cannot be read",
+                                    o->action == ACTION_DELETE ? "deleting" : "replacing", TEXT(found->key));
 }
 
 /* For the deletion of a namespace, a CRD or a volume. */
