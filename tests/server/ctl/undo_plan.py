@@ -192,6 +192,15 @@ def a_newer_opaque_object_is_not_deleted_if_it_may_own_a_claim() -> None:
 
 
 @test
+def an_undone_crd_names_no_stored_version_that_it_lacks() -> None:
+    c, versions = Cluster(), [{"name": name} for name in ("v1", "v2", "v3")]
+    then = c.store(CRD, spec={"versions": versions[:2]}, status={"storedVersions": ["v1"]})
+    c.store(CRD, spec={"versions": versions}, status={"storedVersions": ["v1", "v3", "v2"], "conditions": []})
+    c.restore(CRD, then)
+    expect_equal(c.read(CRD)["status"], {"storedVersions": ["v1", "v2"], "conditions": []}, "the status")
+
+
+@test
 def no_two_services_share_an_address() -> None:
     c, web, other = Cluster(), key("services/specs", "web"), key("services/specs", "other")
     specs: list[dict[str, Any]] = [{"clusterIP": "10.0.0.1"}, {"clusterIPs": ["10.0.0.2", "fd00::2"]}, {"ports": [{"nodePort": 30080}]}]

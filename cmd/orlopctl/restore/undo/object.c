@@ -103,6 +103,16 @@ struct json_object *object_json(struct bytes value)
     return document;
 }
 
+bool object_crd_lacks(const struct json_object *crd, struct bytes version)
+{
+    const struct json_object *all = json_get(json_get(crd, "spec"), "versions");
+
+    for (size_t i = 0; i < json_count(all); i++)
+        if (bytes_eq(json_as_bytes(json_get(json_at(all, i), "name")), version))
+            return false;
+    return json_count(all) > 0 && version.len > 0;
+}
+
 static void read_protobuf(struct arena *arena, struct bytes value, struct buf *owners, struct object_meta *out)
 {
     struct bytes meta = kubernetes_field(kubernetes_body(value), 1);

@@ -32,7 +32,8 @@ bool object_is_any(const struct object_name *n, const char *const *resources);
 bool object_holds_data(const struct object_name *n); /* a claim or a volume */
 uint64_t object_key_checksum(struct bytes key);      /* never 0 */
 
-struct json_object *object_json(struct bytes value); /* as json_read_large() */
+struct json_object *object_json(struct bytes value);                        /* as json_read_large() */
+bool object_crd_lacks(const struct json_object *crd, struct bytes version); /* false if either is not known */
 
 struct object_owner {
     struct bytes uid, kind, name;

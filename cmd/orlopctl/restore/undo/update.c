@@ -1,6 +1,7 @@
 #include "cmd/orlopctl/restore/undo/update.h"
 
 #include "base/err.h"
+#include "base/json/read.h"
 #include "cmd/orlopctl/restore/undo/splice.h"
 
 enum keeping {
@@ -98,6 +99,25 @@ static bool has_other_spec(struct merge *m)
     return differs;
 }
 
+/* The API server refuses every later update of a CRD whose status names a stored version that its spec lacks. */
+static void remove_dropped_versions(struct merge *m, struct arena *arena)
+{
+    struct json_object *earlier = object_json(m->q.earlier), *live = object_json(m->q.live);
+    const struct json_object *stored = json_get(json_get(live, "status"), "storedVersions");
+    bool *marks = arena_alloc(arena, json_count(stored) + 1), is_any_dropped = false;
+
+    for (size_t i = 0; i < json_count(stored); i++) {
+        marks[i] = object_crd_lacks(earlier, json_as_bytes(json_at(stored, i)));
+        is_any_dropped |= marks[i];
+    }
+    if (is_any_dropped)
+        splice_remove_elements(&m->earlier, (struct splice_path){"status", "storedVersions"}, marks,
+                               json_count(stored));
+    m->is_edited |= is_any_dropped;
+    json_read_free(earlier);
+    json_read_free(live);
+}
+
 struct update update_make(struct arena *arena, struct update_request q)
 {
     const struct splice_path generation = {"metadata", "generation"};
@@ -115,6 +135,8 @@ struct update update_make(struct arena *arena, struct update_request q)
     differs = changes_spec || !splice_same_below(&m.earlier, &m.live, "metadata");
     for (size_t i = 0; i < ARRAY_LEN(kept_fields); i++)
         splice_put(&m.earlier, kept_fields[i].path, m.kept[i]);
+    if (object_is(q.name, OBJECT_CRDS) && m.keeps_status && !q.cancels_deletion)
+        remove_dropped_versions(&m, arena);
     if (changes_spec && live_generation > 0 && live_generation < INT64_MAX) {
         splice_set_number(&m.earlier, generation, live_generation + 1);
         m.is_edited = true;

@@ -1,7 +1,8 @@
 /* update -- the value that undoes the changes of a live object which still has its UID.
  *
  * It is the earlier value, with what Kubernetes has decided since:
- *   1. The status, the owners, the finalizers and the time of deletion are the live ones.
+ *   1. The status, the owners, the finalizers and the time of deletion are the live ones. A CRD forgets the stored
+ *      versions that its earlier spec lacks.
  *   2. So is what binds a claim, a volume, a pod or a node, once it is set.
  *   3. The generation is the live one, and one more if the spec changes. Controllers then see that there is work.
  *

@@ -44,17 +44,6 @@ static const struct json_object *versions_of(const struct json_object *crd)
     return json_get(json_get(crd, "spec"), "versions");
 }
 
-/* False if either is not known. */
-static bool lacks(const struct json_object *crd, struct bytes version)
-{
-    const struct json_object *all = versions_of(crd);
-
-    for (size_t i = 0; i < json_count(all); i++)
-        if (bytes_eq(json_as_bytes(json_get(json_at(all, i), "name")), version))
-            return false;
-    return json_count(all) > 0 && version.len > 0;
-}
-
 static void add_use(struct versions *v, struct version_use use)
 {
     const struct version_use *uses = (const void *)v->uses.data;
@@ -132,7 +121,7 @@ static struct bytes dropped_version(struct past *past, struct bytes key, const s
     struct bytes dropped = {0};
 
     for (size_t i = 0; i < json_count(stored); i++)
-        if (lacks(crd, json_as_bytes(json_at(stored, i))))
+        if (object_crd_lacks(crd, json_as_bytes(json_at(stored, i))))
             dropped = arena_copy(&past->c->arena, json_as_bytes(json_at(stored, i)));
     json_read_free(earlier);
     return dropped;
@@ -158,7 +147,7 @@ static bool warn_of_version(const struct versions *v, const struct version_use *
     const bool is_opaque = use->version.len == 0;
     const struct bytes version =
         is_opaque && versions_of(crd) != NULL ? dropped_version(v->past, use->crd_key, crd) : use->version;
-    const bool is_lacking = lacks(crd, version);
+    const bool is_lacking = object_crd_lacks(crd, version);
 
     json_read_free(crd);
     if (is_lacking)
@@ -199,7 +188,7 @@ static bool warn_of_crd(const struct versions *v, const struct written_crd *writ
         const struct bytes version = version_of(&scratch, ctl_from(kv->value));
         const char *encoding = unknown_encoding(&scratch, ctl_from(kv->value), version);
 
-        is_lacking = (encoding != NULL || lacks(crd, version)) &&
+        is_lacking = (encoding != NULL || object_crd_lacks(crd, version)) &&
                      u64_map_get_number(&v->changed, object_key_checksum(ctl_from(kv->key))) == 0;
         if (is_lacking && encoding != NULL)
             warn_of_encoding("live objects", name, encoding);
