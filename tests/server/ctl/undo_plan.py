@@ -201,6 +201,16 @@ def an_undone_crd_names_no_stored_version_that_it_lacks() -> None:
 
 
 @test
+def no_object_returns_into_a_namespace_that_is_being_deleted() -> None:
+    c, name = Cluster(), key("configmaps", "c")
+    then = c.store(name)
+    c.store(SHOP, meta={"deletionTimestamp": "now"})
+    c.delete(name)
+    for words in [name], ["/registry/", "--prefix"], ["/registry/", "--prefix", "--only-missing"]:
+        has(c.refusal(*words, then), "restore --namespace shop")
+
+
+@test
 def no_two_services_share_an_address() -> None:
     c, web, other = Cluster(), key("services/specs", "web"), key("services/specs", "other")
     specs: list[dict[str, Any]] = [{"clusterIP": "10.0.0.1"}, {"clusterIPs": ["10.0.0.2", "fd00::2"]}, {"ports": [{"nodePort": 30080}]}]

@@ -7,7 +7,7 @@
 
 struct probe {
     struct bytes key;
-    bool is_there;
+    enum live_state state;
 };
 
 static int by_text(const void *left, const void *right)
@@ -113,31 +113,32 @@ struct ties live_ties(struct live *l, enum tie_kind kind, struct bytes text)
                        : (struct ties){all + find_bound(ties, &wanted, 0), all + find_bound(ties, &wanted, 1)};
 }
 
-static bool is_there(struct live *l, struct bytes key)
+static enum live_state read_state(struct live *l, struct bytes key)
 {
     struct orlop_request *r = orlop_with(orlop_get(ctl_client(l->c), ctl_bytes(key)), ORLOP_LIMIT, 1);
     const bool is_prefix = key.data[key.len - 1] == '/';
     const struct orlop_kv *kv;
     struct pieces pieces;
-    bool result;
+    enum live_state state = LIVE_MISSING;
 
     pieces_open(&pieces, is_prefix ? orlop_with(r, ORLOP_PREFIX, 1) : r);
     kv = pieces_next(&pieces);
-    result = kv != NULL && (is_prefix || !object_meta_of(&l->arena, ctl_from(kv->value)).deleting);
+    if (kv != NULL)
+        state = !is_prefix && object_meta_of(&l->arena, ctl_from(kv->value)).deleting ? LIVE_DELETING : LIVE_PRESENT;
     pieces_close(&pieces);
-    return result;
+    return state;
 }
 
-bool live_has(struct live *l, struct bytes key)
+enum live_state live_state_of(struct live *l, struct bytes key)
 {
     struct probe *probe = u64_map_get(&l->probes, object_key_checksum(key));
 
     if (probe == NULL || !bytes_eq(probe->key, key)) {
         probe = arena_alloc(&l->arena, sizeof *probe);
-        *probe = (struct probe){arena_copy(&l->arena, key), is_there(l, key)};
+        *probe = (struct probe){arena_copy(&l->arena, key), read_state(l, key)};
         u64_map_set(&l->probes, object_key_checksum(key), probe);
     }
-    return probe->is_there;
+    return probe->state;
 }
 
 void live_deinit(struct live *l)

@@ -50,7 +50,8 @@ struct live { /* starts zeroed, but for the first two fields */
 
 void live_deinit(struct live *l); /* it then reads again */
 struct ties live_ties(struct live *l, enum tie_kind kind, struct bytes text);
-/* Whether that object exists, and is not being deleted. A key that ends with a slash stands for any below it. */
-bool live_has(struct live *l, struct bytes key);
+enum live_state { LIVE_MISSING, LIVE_DELETING, LIVE_PRESENT };
+/* A key that ends with a slash is present if any key below it exists. */
+enum live_state live_state_of(struct live *l, struct bytes key);
 
 #endif

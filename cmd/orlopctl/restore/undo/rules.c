@@ -139,9 +139,13 @@ enum presence { PRESENT, DELETED, NEVER_THERE, MISSING /* and not part of the ea
 static enum presence presence_of(struct plan *p, struct bytes key)
 {
     const struct plan_object *o = plan_find(p, key);
+    enum live_state state;
 
-    if (is_written(o) ? will_last(o) : live_has(&p->live, key))
-        return PRESENT;
+    if (is_written(o))
+        return will_last(o) ? PRESENT : DELETED;
+    state = live_state_of(&p->live, key);
+    if (state != LIVE_MISSING)
+        return state == LIVE_PRESENT ? PRESENT : DELETED;
     if (!key_range_contains(p->past->range, key))
         return MISSING;
     return o != NULL ? DELETED : NEVER_THERE;
@@ -150,7 +154,7 @@ static enum presence presence_of(struct plan *p, struct bytes key)
 /* The store of an aggregated API server, or of Events, has no namespaces at all. */
 static bool has_namespaces(struct plan *p)
 {
-    return live_has(&p->live, plan_key(p, OBJECT_NAMESPACES, (struct bytes){0}));
+    return live_state_of(&p->live, plan_key(p, OBJECT_NAMESPACES, (struct bytes){0})) == LIVE_PRESENT;
 }
 
 /* Resources of other API servers also have a group in their keys, but only custom resources are always JSON. */
