@@ -16,7 +16,6 @@
 #include "cmd/orlopctl/restore/undo/plan.h"
 
 enum { RANK_ACCOUNT = PLAN_RANK_DEFAULT_ACCOUNT + 1, RANK_OTHER, RANK_CUSTOM, RANK_WORKLOAD, RANK_OPAQUE, RANK_LAST };
-enum { GENERATIONS_MAX = 100 }; /* of owners, which are placed recursively */
 
 static bool is_subject(const struct plan *p, const struct plan_object *o)
 {

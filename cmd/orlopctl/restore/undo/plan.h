@@ -26,7 +26,8 @@
 #include "cmd/orlopctl/restore/undo/spool.h"
 #include "cmd/orlopctl/restore/undo/update.h"
 
-enum { PLAN_SHOWN_MAX = 50 }; /* changes that are shown before the question */
+enum { PLAN_SHOWN_MAX = 50 };   /* changes that are shown before the question */
+enum { GENERATIONS_MAX = 100 }; /* of owners; searches are recursive */
 
 enum action {
     ACTION_CREATE,

@@ -8,8 +8,6 @@
 
 #define TEXT(b) (int)(b).len, (const char *)(b).data
 
-enum { GENERATIONS_MAX = 100 }; /* of owners; searches are recursive */
-
 static bool is_written(const struct plan_object *o)
 {
     return o != NULL && o->fate == FATE_WRITE;

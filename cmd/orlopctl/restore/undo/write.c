@@ -48,8 +48,7 @@ size_t plan_write_subject(struct plan *p)
 {
     const struct plan_object *o = p->write_count == 0 ? NULL : p->writes[0];
 
-    if (o == NULL || o->rank != PLAN_RANK_SUBJECT || p->subject == NULL || !bytes_eq(o->key, p->subject->key) ||
-        (o->merges && !o->cancels_deletion))
+    if (o == NULL || p->subject == NULL || !bytes_eq(o->key, p->subject->key) || (o->merges && !o->cancels_deletion))
         return 0;
     for (size_t count = p->write_count > 1 && p->writes[1]->rank == PLAN_RANK_DEFAULT_ACCOUNT ? 2 : 1; count > 0;
          count--)
