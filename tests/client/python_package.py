@@ -189,10 +189,22 @@ def a_cancelled_async_call_disturbs_no_other():
 
 @test
 def a_simple_program_imports_no_module_that_it_does_not_need():
-    unneeded = {"asyncio", "dataclasses", "logging", "orlop._async_client", "re", "threading"}
+    unneeded = {"asyncio", "logging"}
     program = f"import sys, orlop\nwith orlop.Server() as s: s.client().put('k', 'v')\nprint({unneeded} & set(sys.modules))"
     done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder(), "PYTHONWARNINGS": ""})
     expect(done.stdout == "set()\n", done.stdout + done.stderr)
+
+
+@test
+def first_requests_work_when_nothing_can_be_imported():
+    """As after a chroot(), without file descriptors, or in a finalizer at the program's exit."""
+    program = """import orlop, sys
+sys.meta_path.clear()
+with orlop.Server() as s, s.client() as c, c.session(600) as held, c.follow('k'):
+    c.lock('l', held), c.txn(then=[orlop.Put('k', 'v')]), c.status(), s.problems(), orlop.AsyncClient
+    print(c.range('k').count, len(list(c.scan('k'))))"""
+    done = attempt(sys.executable, "-S", "-c", program, env={**INSTALLED, "TMPDIR": folder()})
+    expect(done.stdout == "1 1\n", done.stdout + done.stderr)
 
 
 @test

@@ -33,10 +33,6 @@ Closing
     A session, lock or server runs until it is closed or its `with` block ends, even without a reference to it. Anything may be
     closed from any thread, in any order and more than once. Later use raises an Error with Code.CANCELLED.
 """
-# Python 3.15 imports these at their first use.
-__lazy_modules__ = ["orlop._async_client", "orlop._async_follow", "orlop._async_locks", "orlop._async_streams", "orlop._operations",
-                    "orlop._types"]
-
 from ._arguments import Lease as Lease
 from ._arguments import Pairs as Pairs
 from ._arguments import Path as Path

@@ -1,8 +1,6 @@
 """The blocking client."""
 from __future__ import annotations
 
-__lazy_modules__ = ["orlop._operations", "orlop._types"]
-
 import ctypes as c
 import os
 from collections.abc import Sequence

@@ -1,8 +1,6 @@
 """Handles that are opened again in a forked child."""
 from __future__ import annotations
 
-__lazy_modules__ = ["threading"]
-
 import os
 import threading
 

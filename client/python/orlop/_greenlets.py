@@ -1,8 +1,6 @@
 """Waits that let other greenlets run, in a program that uses gevent."""
 from __future__ import annotations
 
-__lazy_modules__ = ["contextlib"]
-
 import os
 import sys
 import time

@@ -1,8 +1,6 @@
 """Locks and leaderships that release themselves."""
 from __future__ import annotations
 
-__lazy_modules__ = ["orlop._operations"]
-
 from typing import TYPE_CHECKING, TypeVar
 
 from ._arguments import Text, _bytes, _Leased

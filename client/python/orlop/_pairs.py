@@ -1,4 +1,4 @@
-"""Pairs and events. Every program needs them, unlike the results in _types.py."""
+"""Pairs and events, which client/python.c builds."""
 from __future__ import annotations
 
 from typing import NamedTuple

@@ -1,8 +1,6 @@
 """Reads the replies of the library."""
 from __future__ import annotations
 
-__lazy_modules__ = ["orlop._operations", "orlop._types"]
-
 import ctypes as c
 import itertools
 from collections.abc import Callable

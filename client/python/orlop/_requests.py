@@ -1,8 +1,6 @@
 """Connection options and request builders, which the blocking and the asyncio client share."""
 from __future__ import annotations
 
-__lazy_modules__ = ["orlop._operations", "orlop._types"]
-
 import ctypes as c
 import math
 import os

@@ -1,8 +1,6 @@
 """The embedded server."""
 from __future__ import annotations
 
-__lazy_modules__ = ["orlop._async_client", "orlop._reports", "orlop._types", "threading"]
-
 import ctypes as c
 import os
 import sys
@@ -22,7 +20,7 @@ from ._options import _paths, _texts
 from ._reports import _OwnThread, _Reports
 from ._types import Problem, ProblemLevel
 
-_C = TypeVar("_C", "Client", "AsyncClient")
+_C = TypeVar("_C", Client, AsyncClient)
 _AFTER_OTHER_FINALIZERS = -1000
 
 

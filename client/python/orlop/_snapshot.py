@@ -1,8 +1,6 @@
 """Saves a snapshot on a thread, so that the caller can handle signals or run its event loop."""
 from __future__ import annotations
 
-__lazy_modules__ = ["threading"]
-
 import threading
 from collections.abc import Callable
 

@@ -1,8 +1,6 @@
 """What a stream has received and the program has not read yet."""
 from __future__ import annotations
 
-__lazy_modules__ = ["threading"]
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator

@@ -1,8 +1,6 @@
 """A view of a watch cache."""
 from __future__ import annotations
 
-__lazy_modules__ = ["threading"]
-
 import ctypes as c
 import threading
 from collections.abc import Iterator
