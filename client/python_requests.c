@@ -19,7 +19,7 @@ enum kind { KIND_GET, KIND_PUT, KIND_DELETE, KIND_REPLACE, KIND_ADD, KIND_TXN, K
 
 enum {
     DEPTH_MAX = 500, /* of transactions; building and encoding them takes stack */
-    HELD_MAX = 3,
+    HELD_MAX = 4,    /* a comparison's range, key, end and operand */
 };
 
 struct builder {

@@ -219,6 +219,10 @@ def subclasses_and_buffers_are_read_when_a_request_runs():
             def __index__(self):
                 return 2
 
+        class Sticky(bytes):
+            def __bytes__(self):
+                return self
+
         class Upper(orlop.Put):
             def __post_init__(self):
                 object.__setattr__(self, "value", self.value.upper())
@@ -234,6 +238,7 @@ def subclasses_and_buffers_are_read_when_a_request_runs():
             store.txn(then=[put, Upper("upper", "v"), Noted("noted", "v", session, note="n"), orlop.Put(Name.KEY, "")])
             assert [store.get(key, Number()) for key in (memoryview(b"buffer"), "upper", "näme".encode())] == [b"new", b"V", b""]
             assert store.pair("noted").lease == session.lease and store.add("sum", Number()) == 2
+            assert store.txn([orlop.Compare(Sticky(b"upper"), "value", "==", "V", end=Sticky(b"v"))]).succeeded
             assert pickle.loads(pickle.dumps(put)) == dataclasses.replace(put) == put
             assert dataclasses.astuple(put)[2:] == (0, False, None, False)
 
