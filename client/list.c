@@ -7,7 +7,8 @@
  * another one has one answer.
  *
  * A reader that waits for the first piece of an embedded store also reads the others on its own thread, each when it asks for
- * it. For an event loop the member sends them: the loop then runs its other tasks between two pieces, and a compaction cannot
+ * it. Nothing can end a read from the disk, so one with a time limit reads only memory, and leaves the rest to the member.
+ * For an event loop the member sends them all: the loop then runs its other tasks between two pieces, and a compaction cannot
  * overtake the scan before it meets a piece that is not in memory.
  *
  * A server sizes a piece by its number of pairs, so large values after small ones can make it huge. Such a piece is
@@ -335,11 +336,11 @@ static struct orlop_reply *read_page(struct orlop_stream *s, bool memory_only)
     return page;
 }
 
-static void read_next_here(struct orlop_stream *s, bool waits)
+static void read_next_here(struct orlop_stream *s, uint64_t until_ms)
 {
     const struct pieces *p = s->state;
-    const bool has_timeout = s->deadline_ms != 0 || s->retry_until_ms != 0; /* which cannot end a read from the disk */
-    struct orlop_reply *page = read_page(s, !waits || has_timeout);
+    const bool has_time_limit = until_ms != UINT64_MAX || s->deadline_ms != 0 || s->retry_until_ms != 0;
+    struct orlop_reply *page = read_page(s, has_time_limit);
 
     if (page != NULL && !s->ended) {
         page->more &= p->received + (int64_t)page->kv_count != p->count;
@@ -352,7 +353,7 @@ static void read_next_here(struct orlop_stream *s, bool waits)
         ask_for_more(s);
 }
 
-static void read_on_this_thread(struct orlop_stream *s, bool waits)
+static void read_on_this_thread(struct orlop_stream *s, bool waits, uint64_t until_ms)
 {
     const bool is_first = !list_empty(&s->answers);
 
@@ -362,7 +363,7 @@ static void read_on_this_thread(struct orlop_stream *s, bool waits)
         local_get_end_scan(s->request);
         run_end(s, reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT(TEXT_DEADLINE)));
     } else if (!is_first) {
-        read_next_here(s, waits);
+        read_next_here(s, until_ms);
     }
 }
 
@@ -376,7 +377,7 @@ void list_read_here(struct orlop_stream *s, bool waits, uint64_t until_ms)
     while (p->is_reading && !s->ended && !turns_has_passed(until_ms))
         turns_sleep_until(s->client, s, until_ms, false);
     if (s->request->scan != NULL && !s->ended)
-        read_on_this_thread(s, waits);
+        read_on_this_thread(s, waits, until_ms);
     turns_end_wait(s);
 }
 

@@ -147,11 +147,21 @@ def a_scan_stays_on_its_thread_and_outlives_a_compaction():
     python(FILLED + '''
         from concurrent.futures import ThreadPoolExecutor
 
-        with orlop.Server("data") as server, server.client() as store, ThreadPoolExecutor(3) as pool:
+        with orlop.Server("new", memory_budget=1 << 30) as server, server.client() as store, ThreadPoolExecutor(3) as pool:
+            for half in KEYS[:5000], KEYS[5000:]:  # they stay in memory
+                store.txn(then=[orlop.Put(key, SMALL) for key in half])
             for limit in 1, 799, 800, 5000, len(KEYS), len(KEYS) + 1:
                 assert [pair.key for pair in store.scan("k/", limit=limit)] == KEYS[:limit], limit
             shared = store.scan("k/")
             assert sorted(pair.key for part in pool.map(list, [shared] * 3) for pair in part) == KEYS
+            assert calls("RangeStream") == 0
+
+        with orlop.Server("data") as server, server.client() as store:
+            server.wait()
+            from_files = store.scan("k/")
+            while page := lib.orlop_next(from_files._stream, -1):  # without a time limit, unlike the package
+                assert lib.orlop_code(page) == 0
+                lib.orlop_reply_free(page)
 
             scans, unfinished = [store.scan("k/"), server.client(timeout=600).scan("k/")], store.scan("k/")
             store.delete(KEYS[1000], end=KEYS[9000])
@@ -203,4 +213,17 @@ def a_scan_with_a_timeout_ends_while_the_disk_hangs():
             scan = server.client(timeout=0.2).scan("k/")
             with hung_disk():
                 fails("DEADLINE_EXCEEDED", list, scan)
+    ''')
+
+
+@test
+def ctrl_c_ends_a_scan_while_the_disk_hangs():
+    on_a_disk_that_can_hang('''
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+        with orlop.Server("data") as server, server.client() as store:
+            server.wait()
+            scan = store.scan("k/")
+            with hung_disk(), contextlib.suppress(KeyboardInterrupt):
+                signal.setitimer(signal.ITIMER_REAL, 0.5)
+                raise AssertionError(f"it has read {len(list(scan))} pairs")
     ''')
