@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/encoding/text.h"
+#include "cmd/orlopctl/objects/compare.h"
 #include "cmd/orlopctl/objects/managers.h"
 
 #define COMPACTION_KEY "compact_rev_key" /* the API server writes it every five minutes, outside its prefix */
@@ -95,6 +96,14 @@ static struct bytes prefix_of_object(struct bytes key, const struct readable *r)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+/* Such a request usually has no managedFields, so nothing says who has decided it. */
+static bool decides_certificate(const struct readable *before, const struct readable *after)
+{
+    return bytes_eq(tree_text(after->tree, "kind"), BYTES_LIT("CertificateSigningRequest")) &&
+           compare_trees(tree_get(tree_get(before->tree, "status"), "conditions"),
+                         tree_get(tree_get(after->tree, "status"), "conditions"), NULL, NULL) > 0;
+}
+
 /* If so, `prefix` gets the cluster's, without its last slash. */
 static bool is_routine(struct bytes key, const struct readable *before, const struct readable *after,
                        struct bytes *prefix)
@@ -103,7 +112,7 @@ static bool is_routine(struct bytes key, const struct readable *before, const st
     const bool are_objects =
         before != NULL && after != NULL && before->kind == READABLE_OBJECT && after->kind == READABLE_OBJECT;
 
-    if (are_objects && managers_include_person(before, after))
+    if (are_objects && (managers_include_person(before, after) || decides_certificate(before, after)))
         return false;
     if (resource != NULL && is_of_resource(resource, *prefix, after ?: before))
         return true;

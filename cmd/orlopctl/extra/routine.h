@@ -1,5 +1,5 @@
 /* routine -- the changes that Kubernetes makes by itself all the time: Leases, Events, its note of the last compaction, and
- * changes of an object's status alone. A write by a person is never routine (objects/managers.h).
+ * changes of an object's status alone. A write by kubectl is never routine, nor is the approval of a certificate.
  *
  * The text of `diff` counts these instead of listing them, so that the changes that people made can be seen. */
 #ifndef ORLOP_CMD_ORLOPCTL_EXTRA_ROUTINE_H

@@ -196,8 +196,7 @@ void managers_name(struct buf *out, const struct readable *earlier, const struct
 static bool includes_person(struct writers w)
 {
     for (size_t i = 0; i < w.count; i++) {
-        if (bytes_start_with(tree_text(w.entries[i], "manager"), BYTES_LIT("kubectl")) ||
-            !(has_text(w.entries[i], "subresource", "") || has_text(w.entries[i], "subresource", "status")))
+        if (bytes_start_with(tree_text(w.entries[i], "manager"), BYTES_LIT("kubectl")))
             return true;
     }
     return false;

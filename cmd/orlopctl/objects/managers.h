@@ -11,8 +11,7 @@
  * has changed. "unknown" follows if those that are named own only metadata, and more has changed. `earlier` is NULL if the
  * object was created. */
 void managers_name(struct buf *out, const struct readable *earlier, const struct readable *later);
-/* Whether a write between the two, in either order, was made by kubectl, or through a subresource that stands for a
- * decision, such as `approval`. */
+/* Whether a write between the two, in either order, was made by kubectl. */
 bool managers_include_person(const struct readable *a, const struct readable *b);
 /* Whether only the status differs, and the generation if writes of the status raise that. */
 bool managers_only_status_differs(const struct readable *a, const struct readable *b);

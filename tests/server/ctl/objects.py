@@ -293,13 +293,18 @@ def only_what_controllers_write_by_themselves_is_routine() -> None:
     def lease(holder: str) -> bytes:
         return stored("coordination.k8s.io/v1", "Lease", "node", field(2, field(1, holder)))
 
+    def request(**status: Any) -> dict[str, Any]:
+        return {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": "eve"}, "status": status}
+
+    csr, approved = "certificatesigningrequests/eve", [{"type": "Approved", "status": "True"}]
     member, widget, status = Member().start(), "example.com/widgets/shop/w", ("operator", "1", "status", "status")
     rows: list[tuple[str, Any, Any, bool]] = [
         (widget, custom(status=1), custom(status=2, generation=2), True),
         (widget, custom(status, status=1), custom(("operator", "2", "status", "status"), status=2), True),
         (widget, custom(status, status=1), custom(status, status=2, generation=3), False),  # the spec was changed, and changed back
-        (widget, custom(status=1), custom(status, ("k9s", "2", "approval", "status"), status=2), False),
-        (widget, custom(("k9s", "2", "approval", "status"), status=2), custom(status=1), False),
+        (csr, request(), request(conditions=approved), False),
+        (csr, request(conditions=approved), request(conditions=approved, certificate="issued"), True),
+        (widget, custom(("kubectl-patch", "2", "status", "status"), status=2), custom(status=1), False),
         (widget, custom(status=1), custom(("kubectl-patch", "2", "status", "status"), status=2), False),
         ("leases/shop/node", lease("a"), lease("b"), True),
         ("events/shop/e", ENCRYPTED, ENCRYPTED + b"1", True),
