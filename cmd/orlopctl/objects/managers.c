@@ -47,15 +47,16 @@ static bool has_status_subresource(const struct readable *r)
     return entry != NULL;
 }
 
-/* Without the subresource `status`, every write of the status raises the generation. With it, a new generation means that
- * the content has changed, even if it was changed back. */
+/* Without the subresource `status`, every write of the status raises the generation. With it, a new generation that
+ * nothing else explains means that the content was changed, and changed back. A Deployment's annotations raise it too. */
 static enum part changed_part(const struct readable *a, const struct readable *b)
 {
     struct changed changed = {0};
 
     compare_trees(a->tree, b->tree, note_change, &changed);
-    return changed.has_generation && (has_status_subresource(a) || has_status_subresource(b)) ? PART_CONTENT
-                                                                                              : changed.part;
+    if (changed.part > PART_STATUS || !changed.has_generation)
+        return changed.part;
+    return has_status_subresource(a) || has_status_subresource(b) ? PART_CONTENT : changed.part;
 }
 
 bool managers_only_status_differs(const struct readable *a, const struct readable *b)
@@ -81,7 +82,7 @@ static enum part owned_part(const struct tree *entry)
 static void note_gain(void *ctx, struct bytes path, const struct tree *before, const struct tree *after)
 {
     (void)path;
-    *(bool *)ctx |= before == NULL && after != NULL;
+    *(bool *)ctx |= after != NULL && (before == NULL || after->first != NULL); /* or an empty set has got members */
 }
 
 static bool has_gained_fields(const struct tree *earlier, const struct tree *later)

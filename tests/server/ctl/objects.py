@@ -100,10 +100,11 @@ def a_diff_a_history_and_a_plan_name_the_changed_field_and_its_manager() -> None
 def a_manager_that_has_only_lost_fields_is_not_named() -> None:
     member = Member().start()
     for image, fields in (("1", '{"f:spec":{"f:replicas":{},"f:template":{}}}'), ("2", '{"f:spec":{"f:template":{}}}'),
-                          ("3", '{"f:spec":{"f:paused":{}}}')):
+                          ("3", '{"f:spec":{"f:paused":{}}}'), ("4", '{"f:spec":{"f:paused":{"f:new":{}}}}')):
         member.put(WEB, deployment(image, manager("apply", 1, fields)))
     has(shown(member, "diff", "2", "3"), f"~ {WEB}\n")
-    has(shown(member, "diff", "3", "4"), f"~ {WEB}  (apply)\n")
+    for ends in ("3", "4"), ("4", "5"):
+        has(shown(member, "diff", *ends), f"~ {WEB}  (apply)\n")
 
 
 @test
@@ -115,6 +116,7 @@ def a_manager_is_named_only_for_what_it_may_have_changed() -> None:
         ([("controller", "2", "status", "status"), ("helm", "2", "", "spec")], {"spec": 2, "status": 2}, "  (helm)"),
         ([("controller", "2", "status", "status")], {"status": 2}, "  (controller)"),
         ([("labeller", "2", "", "metadata")], {"labels": "new"}, "  (labeller)"),
+        ([("labeller", "2", "", "metadata"), ("controller", "2", "status", "status")], {"labels": "new", "generation": 2}, "  (labeller)"),
         ([("labeller", "2", "", "metadata")], {"labels": "new", "spec": 2}, "  (labeller, unknown)"),
         ([("labeller", "2", "", "metadata"), ("helm", "2", "", "spec")], {"labels": "new", "spec": 2}, "  (labeller, helm)"),
         ([("ancient-changes", "1", "", "spec"), ("helm", "2", "", "spec")], {"spec": 2}, "  (helm)"),
