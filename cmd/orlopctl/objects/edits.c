@@ -61,7 +61,7 @@ static struct edits trace(struct arena *arena, const struct search *search, size
     return (struct edits){.at = first, .count = (size_t)(end - first)};
 }
 
-static struct edit without_equal_ends(const struct sequences *s)
+struct edit edits_span(const struct sequences *s)
 {
     struct edit e = {0, s->a_count, 0, s->b_count};
 
@@ -94,7 +94,7 @@ static struct edits shortest(struct arena *arena, struct search *search)
 
 struct edits edits_find(struct arena *arena, const struct sequences *s)
 {
-    struct search search = {.s = s, .span = without_equal_ends(s)};
+    struct search search = {.s = s, .span = edits_span(s)};
     const bool deletes = search.span.a_from < search.span.a_to, inserts = search.span.b_from < search.span.b_to;
     struct edits edits;
 

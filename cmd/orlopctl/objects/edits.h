@@ -28,6 +28,7 @@ struct edits { /* in order, with at least one equal item between two */
     bool are_too_many; /* the one edit then spans from the first difference to the last */
 };
 
+struct edit edits_span(const struct sequences *s); /* from the first difference to the last, in linear time */
 struct edits edits_find(struct arena *arena, const struct sequences *s);
 
 #endif

@@ -228,12 +228,30 @@ static struct edits places_of(struct edits edits, size_t a_len)
     return edits;
 }
 
+/* Whether samples show that `other` has nothing of `text`, or lacks most of it and more than a few places can show. */
+static bool is_lost(struct bytes text, struct bytes other)
+{
+    enum { SAMPLES = 16, SAMPLE_BYTES = 8 };
+    const size_t len = min_size(text.len, SAMPLE_BYTES);
+    size_t missing = 0;
+
+    for (size_t i = 0; i < SAMPLES; i++)
+        missing += memmem(other.data, other.len, text.data + (text.len - len) * i / (SAMPLES - 1), len) == NULL;
+    return missing == SAMPLES || (missing > SAMPLES / 2 && text.len * missing / SAMPLES > FEW_PLACES * EDIT_BYTES_MAX);
+}
+
 static void report_places(struct listing *l, struct field *f)
 {
+    const struct sequences sides = {f->a.len, f->b.len, are_equal_bytes, f};
     struct arena arena = {0};
-    const struct edits places =
-        places_of(edits_find(&arena, &(struct sequences){f->a.len, f->b.len, are_equal_bytes, f}), f->a.len);
+    struct edits places;
 
+    /* The search is slowest for unrelated values, such as two tokens, and finds nothing in them. */
+    if (is_lost(buf_bytes(&f->a), buf_bytes(&f->b)) && is_lost(buf_bytes(&f->b), buf_bytes(&f->a))) {
+        report(l, f, edits_span(&sides));
+        return;
+    }
+    places = places_of(edits_find(&arena, &sides), f->a.len);
     if (places.are_too_many)
         buf_append_str(&f->path, " (" EDITS_TOO_MANY ")");
     for (size_t i = 0; i < places.count; i++)

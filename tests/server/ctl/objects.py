@@ -210,7 +210,9 @@ def json_is_compared_by_field() -> None:
         (nets, [*nets[1:], "0.0.0.0/0"], [f"[0]: {nets[0]} -> (none)", "[2999]: (none) -> 0.0.0.0/0"]),
         ({"t": "\n".join(["a", *nets])}, {"t": "\n".join(["a", *nets[::-1]])},
          ["t (too many differences to list): lines 2 to 3001 -> lines 2 to 3001"]),
-        ({"t": "a" * 2000}, {"t": "b" * 2000}, [f"t (too many differences to list): {'a' * 200}… (2.0 kB) -> {'b' * 200}… (2.0 kB)"]),
+        ({"t": "a" * 2000}, {"t": "b" * 2000}, [f"t: {'a' * 200}… (2.0 kB) -> {'b' * 200}… (2.0 kB)"]),
+        ({"t": "a" * 2000 + "x" * 3000}, {"t": "b" * 2000 + "x" * 3000},
+         [f"t (too many differences to list): {'a' * 200}… (2.0 kB) -> {'b' * 200}… (2.0 kB)"]),
         ([], [0] * 203, [".: [] -> […]", *(f"[{i}]: (none) -> 0" for i in range(203))]),
     ]
     member = Member().start()
