@@ -153,6 +153,13 @@ static struct field field_of(struct bytes path, const struct tree *before, const
 {
     struct field f = {.a = text_of(before, after), .b = text_of(after, before)};
 
+    if (path.len > FIELD_PATH_BYTES_MAX) {
+        const size_t tail = character_start(path, path.len - FIELD_PATH_BYTES_MAX / 2);
+
+        buf_append(&f.path, path.data, character_start(path, FIELD_PATH_BYTES_MAX / 2));
+        buf_append_str(&f.path, "…");
+        path = bytes_of(path.data + tail, path.len - tail);
+    }
     buf_append_bytes(&f.path, path.len > 0 ? path : BYTES_LIT("."));
     field_changes_reveal(&f.path);
     return f;

@@ -16,6 +16,7 @@
 
 enum {
     FIELD_VALUE_BYTES_MAX = 200, /* shown of one side of a change, apart from the marks of a cut */
+    FIELD_PATH_BYTES_MAX = 1000, /* a longer one loses its middle, because each field below it repeats it */
     FIELD_CHANGES_MAX = 20,      /* shown of one field */
 };
 
