@@ -19,7 +19,8 @@ ctl_sources += files('extra/changes.c', 'extra/churn.c', 'extra/clients.c', 'ext
 # These are pure, so their fuzz target links nothing else of orlopctl.
 tree_sources = files('objects/compare.c', 'objects/edits.c', 'objects/field_changes.c', 'objects/tree.c')
 object_sources = tree_sources + files('objects/decode.c', 'objects/kubernetes.c', 'objects/managers.c',
-    'objects/object_wrapping.c', 'objects/readable.c', 'objects/schema.c', 'print/object_view.c', 'print/quote.c')
+    'objects/object_key.c', 'objects/object_wrapping.c', 'objects/readable.c', 'objects/schema.c',
+    'print/object_view.c', 'print/quote.c')
 ctl_sources += object_sources
 ctl_sources += files('print/json.c', 'print/jsonl.c', 'print/print.c', 'print/view.c')
 ctl_sources += files('recover/new_host.c', 'recover/old_disk.c', 'recover/order.c', 'recover/plan.c', 'recover/rebuild.c', 'recover/recover.c',

@@ -6,8 +6,8 @@
 #include "cmd/orlopctl/extra/routine.h"
 #include "cmd/orlopctl/objects/field_changes.h"
 #include "cmd/orlopctl/objects/managers.h"
+#include "cmd/orlopctl/objects/object_key.h"
 #include "cmd/orlopctl/print/object_view.h"
-#include "cmd/orlopctl/restore/undo/object.h"
 
 enum { FIELDS_MAX = 200 }; /* the index keeps them in memory */
 
@@ -57,21 +57,6 @@ static bool is_restored(struct arena *arena, const struct readable *created, uin
     return moment_parse(text, written_ms, &created_ms, why, sizeof why) == OK && created_ms + CREATION_MS < written_ms;
 }
 
-/* A cluster's prefix has any number of words. This is the shortest after which the key names that object. */
-static size_t prefix_len_of(struct bytes key, const struct readable *r)
-{
-    const bool has_namespace = tree_text(tree_get(r->tree, "metadata"), "namespace").len > 0;
-
-    for (size_t len = 2; r->kind != READABLE_OTHER && r->kind != READABLE_JSON && len < key.len; len++) {
-        const struct object_name n =
-            key.data[len - 1] == '/' ? object_name_of(bytes_of(key.data, len), key) : (struct object_name){0};
-
-        if (n.name.len > 0 && (r->kind != READABLE_OBJECT || has_namespace == (n.space.len > 0)))
-            return len;
-    }
-    return 0;
-}
-
 bool change_summary_write(struct buf *out, const Orloputl__Change *change, size_t *prefix_len)
 {
     const Orloputl__Pair *pairs[2] = {change->before, change->after};
@@ -88,12 +73,14 @@ bool change_summary_write(struct buf *out, const Orloputl__Change *change, size_
     }
     is_shown = (sides[0] != NULL || sides[1] != NULL) && !routine_includes(pb_bytes(change->key), sides[0], sides[1]);
     if (is_shown) {
+        const struct bytes prefix = object_key_prefix(pb_bytes(change->key), sides[1] ?: sides[0]);
+
         if (sides[0] == NULL && values[1].managers != NULL && is_restored(&arenas[1], sides[1], change->unix_ms))
             values[1].managers = NULL;
         write_names(out, sides[0], sides[1]);
         json_write_styled(out, "user", change->is_expiry ? BYTES_LIT("") : pb_bytes(change->user), JSON_STYLE_LOG);
         write_fields(out, &arenas[0], sides[0], sides[1]);
-        *prefix_len = prefix_len_of(pb_bytes(change->key), sides[1] ?: sides[0]);
+        *prefix_len = prefix.len == 0 ? 0 : prefix.len + 1;
     }
     arena_deinit(&arenas[0]);
     arena_deinit(&arenas[1]);

@@ -6,6 +6,7 @@
 #include "base/encoding/text.h"
 #include "cmd/orlopctl/objects/compare.h"
 #include "cmd/orlopctl/objects/managers.h"
+#include "cmd/orlopctl/objects/object_key.h"
 
 #define COMPACTION_KEY "compact_rev_key" /* the API server writes it every five minutes, outside its prefix */
 
@@ -28,38 +29,14 @@ char **routine_prefixes(struct arena *arena, const char *cluster_prefix, size_t 
     return prefixes;
 }
 
-/* --- keys, which are read from the end, because a cluster's prefix has any number of words ------ */
-
-/* Removes the last word with the slash before it, and returns that word. */
-static struct bytes take_last_word(struct bytes *key)
-{
-    const uint8_t *slash = key->len == 0 ? NULL : memrchr(key->data, '/', key->len);
-    const struct bytes word = slash == NULL ? *key : bytes_of(slash + 1, (size_t)(key->data + key->len - slash - 1));
-
-    key->len = slash == NULL ? 0 : (size_t)(slash - key->data);
-    return word;
-}
-
-/* Leaves what is before the last word of the resource, and returns that word. */
-static struct bytes take_resource(struct bytes *key, bool is_namespaced)
-{
-    take_last_word(key);
-    if (is_namespaced)
-        take_last_word(key);
-    return take_last_word(key);
-}
-
-static bool has_namespace(const struct readable *r)
-{
-    return tree_text(tree_get(r->tree, "metadata"), "namespace").len > 0;
-}
+/* --- keys ------------------------------------------------------------------------------------- */
 
 /* NULL: the key does not end like that of a Lease or an Event. `prefix` gets the cluster's, without its last slash. */
 static const struct resource *resource_of(struct bytes key, struct bytes *prefix)
 {
     for (const struct resource *r = resources; r < resources + ARRAY_LEN(resources); r++) {
         *prefix = key;
-        if (bytes_eq(take_resource(prefix, r->is_namespaced), bytes_str(r->name)) && prefix->len > 0)
+        if (bytes_eq(object_key_take_resource(prefix, r->is_namespaced), bytes_str(r->name)) && prefix->len > 0)
             return r;
     }
     return NULL;
@@ -69,7 +46,7 @@ static const struct resource *resource_of(struct bytes key, struct bytes *prefix
  * decides. If that is encrypted, the word before must not be a group. */
 static bool is_of_resource(const struct resource *resource, struct bytes prefix, const struct readable *r)
 {
-    const struct bytes word_before = take_last_word(&prefix);
+    const struct bytes word_before = object_key_take_word(&prefix);
 
     if (r->kind == READABLE_OTHER || r->kind == READABLE_JSON)
         return false;
@@ -79,19 +56,7 @@ static bool is_of_resource(const struct resource *resource, struct bytes prefix,
         return prefix.len == 0 || (resource->is_namespaced && memchr(word_before.data, '.', word_before.len) == NULL);
     return bytes_eq(tree_text(r->tree, "apiVersion"), bytes_str(resource->api_version)) &&
            bytes_eq(tree_text(r->tree, "kind"), bytes_str(resource->kind)) &&
-           has_namespace(r) == resource->is_namespaced;
-}
-
-/* Without its last slash. A resource has two words if the first is the object's group, or "services". */
-static struct bytes prefix_of_object(struct bytes key, const struct readable *r)
-{
-    struct bytes group = tree_text(r->tree, "apiVersion"), shorter, word;
-
-    take_last_word(&group);
-    take_resource(&key, has_namespace(r));
-    shorter = key;
-    word = take_last_word(&shorter);
-    return bytes_eq(word, group) || bytes_eq(word, BYTES_LIT("services")) ? shorter : key;
+           object_key_has_namespace(r) == resource->is_namespaced;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -116,7 +81,7 @@ static bool is_routine(struct bytes key, const struct readable *before, const st
         return false;
     if (resource != NULL && is_of_resource(resource, *prefix, after ?: before))
         return true;
-    *prefix = are_objects ? prefix_of_object(key, after) : (struct bytes){0};
+    *prefix = are_objects ? object_key_prefix(key, after) : (struct bytes){0};
     return are_objects ? managers_only_status_differs(before, after) : bytes_eq(key, BYTES_LIT(COMPACTION_KEY));
 }
 

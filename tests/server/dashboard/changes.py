@@ -72,7 +72,8 @@ def put(host, key, value):
 
 
 def put_object(host, key, kind, content=None, **meta):
-    return put(host, key, json.dumps({"apiVersion": "v1", "kind": kind, **(content or {}),
+    version = "apiextensions.k8s.io/v1" if kind == "CustomResourceDefinition" else "v1"
+    return put(host, key, json.dumps({"apiVersion": version, "kind": kind, **(content or {}),
                                       "metadata": {"name": key.split("/")[-1], "uid": key, **meta}}))
 
 
@@ -213,7 +214,7 @@ def every_step_of_a_deletion_is_undone_from_before_the_first():
 @test
 def a_clusters_prefix_may_have_several_words():
     host, browser = new_site()
-    shop, prices, secret = "/k8s/prod/namespaces/shop", "/k8s/prod/configmaps/shop/prices", "/k8s/prod/secrets/shop/db"
+    shop, prices, secret = "/k8s/a.example/namespaces/shop", "/k8s/a.example/configmaps/shop/prices", "/k8s/a.example/secrets/shop/db"
     put(host, "/app/files/shop/logo", "of another program")
     put(host, secret, "k8s:enc:aescbc:v1:key:secret")
     put_object(host, prices, "ConfigMap", namespace="shop")
