@@ -44,6 +44,14 @@ static bool follows_update(const struct change_index *x, const struct change *c)
     return !change_index_is_complete(x, c) || c->unix_ms <= x->from_ms + DELETION_MS;
 }
 
+static bool has_deletion_ended(const struct change_index *x, const struct change *c)
+{
+    for (const struct change *other = NULL; (other = change_index_next(x, other)) != NULL;)
+        if (other->type == CHANGE_DELETED && other->revision >= c->revision && bytes_eq(other->key, c->key))
+            return true;
+    return false;
+}
+
 /* The flag that restores a namespace or CRD with its objects. NULL for any other key. */
 static const char *container_flag(struct ctl *c, const struct change *change)
 {
@@ -106,5 +114,10 @@ struct change_undo change_undo_of(const struct change_undoer *u, const struct ch
     if (revision == 0 && container == NULL)
         return (struct change_undo){.note = "This deletion began before the changes that have been read. To undo it, "
                                             "choose a longer time range."};
+    if (container != NULL && !has_deletion_ended(u->index, c))
+        return (struct change_undo){command(u->c, revision, container),
+                                    "That command refuses while the deletion is running. To cancel the deletion, and "
+                                    "overwrite the objects that remain:",
+                                    command(u->c, revision, ctl_text(u->c, "%s --overwrite", container))};
     return (struct change_undo){.command = command(u->c, revision, container ?: key)};
 }

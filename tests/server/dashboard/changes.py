@@ -204,9 +204,11 @@ def every_step_of_a_deletion_is_undone_from_before_the_first():
         for gone in {shop: [prices, shop], stuck: []}.get(key, [key]):
             host.ctl("del", gone)
         show_changes(host, browser)
-        expect_equal(commands(browser, row(key))[:-1],
-                     [["--rev", str(alive), *what]] * (2 if key == stuck else 3) + [["--rev", str(alive - 1), key]],
-                     f"the commands for {key}")
+        step = ["--rev", str(alive), *what]
+        steps = [step, [*step, "--overwrite"]] * 2 if key == stuck else [step] * 3
+        expect_equal(commands(browser, row(key))[:-1], [*steps, ["--rev", str(alive - 1), key]], f"the commands for {key}")
+    undo(host, browser, row(stuck), 1)
+    expect("deletionTimestamp" not in host.value(stuck), "the namespace is still terminating")
     undo(host, browser, row(shop, "changed"), 1)
     expect("prices" in host.value(prices) and "deletionTimestamp" not in host.value(shop), "the namespace is not back with its objects")
 
@@ -222,7 +224,8 @@ def a_clusters_prefix_may_have_several_words():
     put_object(host, shop, "Namespace", **TERMINATING)
     show_changes(host, browser)
     filter_by(browser, "shop")
-    expect_equal([words[2:] for words in commands(browser, ".change")], [["--namespace", "shop"], [shop], [prices], [secret]],
+    expect_equal([words[2:] for words in commands(browser, ".change")],
+                 [["--namespace", "shop"], ["--namespace", "shop", "--overwrite"], [shop], [prices], [secret]],
                  "the changes of the namespace")
     expect_equal(commands(browser, ".change")[0][:2], ["--rev", str(alive)], "the revision")
 
