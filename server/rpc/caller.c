@@ -142,7 +142,8 @@ static enum status find_identity(struct grpc_call *call, struct rpc_server *s, s
     }
     *out = (struct rpc_identity){0};
     if (embedded_call_is_by_master(call)) {
-        out->who = auth_member;
+        /* It has the member's rights. Its revision tells its revocation of a lease from an expiry, in the log. */
+        out->who = (struct auth_caller){auth_member.name, auth_member.revision - 1};
         return STATUS_OK;
     }
     token = rpc_token(call);

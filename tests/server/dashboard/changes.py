@@ -5,12 +5,13 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 from page import (MARKUP, click, dashboard_url, field, harmless, log_in, open_browser, open_dashboard, picture, press, text, texts,
                   wait_text, with_page)
-from testlib import ORLOPCTL, ROOT, Member, at_end, attempt, expect, expect_equal, folder, free_ports, run, test, until
+from testlib import BUILD, ORLOPCTL, ROOT, Member, at_end, attempt, expect, expect_equal, folder, free_ports, run, spawn, test, until
 from testlib.clock import Clock
 from testlib.host import cluster as managed_cluster
 
@@ -273,6 +274,32 @@ def an_expiry_has_no_user_and_a_restored_object_no_manager():
     picture(browser, "expired")
     undo(host, browser, row("/expired", "deleted"))
     expect_equal(host.value("/expired"), "v", "the expired key")
+
+
+@test
+def a_lease_that_the_embedding_program_revokes_has_not_expired():
+    program = """import orlop, sys
+with orlop.Server(sys.argv[1], sys.argv[2:]) as server, server.client() as store:
+    input()
+    store.put("/revoked", "v", lease := store.grant(600))
+    store.revoke(lease)
+    print("revoked", flush=True)
+    input()"""
+    place, env, (url, page) = folder(), {"XDG_CONFIG_HOME": folder()}, (f"http://127.0.0.1:{port}" for port in free_ports(2))
+    store = spawn(sys.executable, "-Bc", program, folder(), f"--backup-target=file://{place}", f"--listen-client-urls={url}",
+                  f"--advertise-client-urls={url}", "--enable-dashboard", f"--listen-metrics-urls={page}",
+                  env={"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python"})
+    until(lambda: any(Path(place).glob("*/*/copy-*")), "a base backup")
+    for words in ["user", "add", "root:secret"], ["auth", "enable"]:
+        run(ORLOPCTL, f"--endpoints={url}", *words)
+    print(file=store.stdin, flush=True)
+    expect("revoked\n" in store.stdout, "the program has failed")
+    run(ORLOPCTL, f"--endpoints={url}", "--user=root:secret", "auth", "disable")
+    run(ORLOPCTL, "cluster", "add", "prod", f"--endpoints={url}", f"--backup-target=file://{place}", env=env)
+    browser = open_browser(dashboard_url("-c", "prod", env=env))
+    click(browser, "[data-view=changes]")
+    wait_read(browser, "2 changes")
+    expect_equal(texts(browser, f"{row('/revoked', 'deleted')} :is(.badge, .author)"), ["deleted", "as user root"], "the author")
 
 
 @test
