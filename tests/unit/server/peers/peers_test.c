@@ -557,11 +557,17 @@ int clock_gettime(clockid_t clock, struct timespec *t)
     return status;
 }
 
+static bool has_probed_after_suspend(struct world *w)
+{
+    suspended_seconds += 3600;
+    return stats(w, 1, 2).round_trip_ns > 0;
+}
+
 Test(peers, a_probe_that_spans_a_suspend_measures_no_clock)
 {
     struct world *w = cluster_of(2, NULL);
 
-    TURN_UNTIL(w, (suspended_seconds += 3600, stats(w, 1, 2).round_trip_ns > 0));
+    TURN_UNTIL(w, has_probed_after_suspend(w));
     cr_expect_eq(stats(w, 1, 2).clock.uptime_ms, 0);
     cr_expect_not(log_has(w, "clock drift"));
     TURN_UNTIL(w, stats(w, 1, 2).clock.uptime_ms != 0);
