@@ -37,6 +37,22 @@ struct orlop_reply *orlop_read(struct orlop_stream *s, int64_t timeout_ms)
     return read_stream(s, timeout_ms, true);
 }
 
+/* For the Python package alone, whose waits have a limit only so that it can handle signals. If the scan's next page is read on
+ * the calling thread, this reads it, also from the disk. It never waits for the member. */
+ORLOP_API void orlop_python_read_page(struct orlop_stream *s);
+
+void orlop_python_read_page(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+    MEMORY_OF(c);
+
+    if (handle_is_inherited(c))
+        return;
+    handle_lock(c);
+    list_read_here(s, true, UINT64_MAX);
+    pthread_mutex_unlock(&c->lock);
+}
+
 bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms)
 {
     struct orlop_client *c = s->client;

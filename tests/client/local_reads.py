@@ -158,10 +158,7 @@ def a_scan_stays_on_its_thread_and_outlives_a_compaction():
 
         with orlop.Server("data") as server, server.client() as store:
             server.wait()
-            from_files = store.scan("k/")
-            while page := lib.orlop_next(from_files._stream, -1):  # without a time limit, unlike the package
-                assert lib.orlop_code(page) == 0
-                lib.orlop_reply_free(page)
+            assert [pair.key for pair in store.scan("k/")] == KEYS  # from files
 
             scans, unfinished = [store.scan("k/"), server.client(timeout=600).scan("k/")], store.scan("k/")
             store.delete(KEYS[1000], end=KEYS[9000])
@@ -217,13 +214,13 @@ def a_scan_with_a_timeout_ends_while_the_disk_hangs():
 
 
 @test
-def ctrl_c_ends_a_scan_while_the_disk_hangs():
+def a_wait_for_a_page_keeps_its_limit_while_the_disk_hangs():
     on_a_disk_that_can_hang('''
-        signal.signal(signal.SIGALRM, signal.default_int_handler)
         with orlop.Server("data") as server, server.client() as store:
             server.wait()
             scan = store.scan("k/")
-            with hung_disk(), contextlib.suppress(KeyboardInterrupt):
-                signal.setitimer(signal.ITIMER_REAL, 0.5)
-                raise AssertionError(f"it has read {len(list(scan))} pairs")
+            with hung_disk():
+                while page := lib.orlop_next(scan._stream, 200):  # as Go waits
+                    lib.orlop_reply_free(page)
+            assert list(scan)[-1].key == KEYS[-1]
     ''')

@@ -1,13 +1,17 @@
 """scan() of the blocking client, on the library's streamed get."""
 from __future__ import annotations
 
-from ._c import Handle, deferred, lib
+import ctypes
+
+from ._c import Handle, bind, deferred, lib
 from ._errors import Code, Error
-from ._greenlets import _waits
+from ._greenlets import _hub, _waits
 from ._objects import decode_pairs
 from ._streams import _Stream
 from ._pairs import Pair
 from ._unread import _Unread
+
+_read_page = bind("orlop_python_read_page", None, [ctypes.c_void_p], keeps_gil=False)
 
 
 class Scan(_Stream):
@@ -49,6 +53,8 @@ class Scan(_Stream):
         try:
             waits = _waits(self._stream, None)
             while not (filled := unread.fill()) and unread.more:
+                if _hub() is None:
+                    _read_page(self._stream)
                 unread.replies.extend(deferred(lib.orlop_read, self._stream, next(waits)))
         except BaseException:
             self.close()
