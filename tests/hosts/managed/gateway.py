@@ -7,10 +7,11 @@ import shutil
 import signal
 import socket
 import ssl
+import threading
 from pathlib import Path
 
-from testlib import (ETCDCTL, ORLOP, PATIENCE, RELEASES, attempt, ended, expect, expect_equal, finish, free_port, released,
-                     spawn, started, test, until)
+from testlib import (ETCDCTL, ORLOP, PATIENCE, RELEASES, attempt, ended, expect, expect_equal, finish, folder, free_port,
+                     released, spawn, started, test, until)
 from testlib.disks import HANGING_WAL, disk_with_a_switch
 from testlib.host import TEMPORARY_FILES, Host, cluster, form_cluster
 from testlib.http2 import ACK, GOAWAY, PREFACE, SETTINGS, frame
@@ -41,7 +42,13 @@ class Watch:
     def member_after_put(self, host):
         """The ID of the member that delivers the next event. No event is missing or repeated."""
         revision = json.loads(host.ctl("put", "k", "v", "-w", "json", f"--endpoints={host.address}:2379"))["header"]["revision"]
-        response = next(found for found in map(parse_response, self.process.stdout) if found.get("Events"))
+        limit = threading.Timer(PATIENCE, self.process.kill)  # etcdctl would dial a dead gateway for ever
+        limit.start()
+        try:
+            response = next((found for found in map(parse_response, self.process.stdout) if found.get("Events")), None)
+        finally:
+            limit.cancel()
+        expect(response, f"the watch has not delivered revision {revision}")
         expect_equal([event["kv"]["mod_revision"] for event in response["Events"]], [revision], "the revisions of the events")
         return response["Header"]["member_id"]
 
@@ -108,6 +115,20 @@ def servers_that_stop_together_do_not_wait_for_each_other() -> None:
         expect_equal(host.server.wait_exit(), -signal.SIGTERM, "the exit status")
         expect(OVERDUE not in host.server.text() and "closed etcd server" in host.server.text(), host.server.text()[-1000:])
         expect(all(connection.recv(4096)[3] == GOAWAY for connection in own), "a connection was closed without a GOAWAY")
+
+
+@test
+def the_leader_of_two_servers_hands_over_and_the_other_goes_on_with_the_witness() -> None:
+    a, b = cluster(2)
+    a.ctl("settings", "set", f"--witness=file://{folder()}")
+    until(lambda: "either member can take over" in a.attempt("doctor").stdout, "the witness", poll_seconds=1)
+    a.lead()
+    gateway = Gateway(a)
+    connections = open_connections(gateway, a, 40)
+    a.stop()
+    expect(all(connection.recv(4096)[3] == GOAWAY for connection in connections), "a connection was closed without a GOAWAY")
+    expect(OVERDUE not in a.server.text(), a.server.text()[-1000:])
+    until(lambda: attempt(*gateway.client, "put", "k", "v").returncode == 0, "a write with the witness's vote")
 
 
 @test
