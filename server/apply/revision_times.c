@@ -261,8 +261,9 @@ static void judge_match(struct search *s, const struct row *r)
     m->drift_ms += m->drift_final ? 0 : r->step_ms;
 }
 
-static void search_row(struct search *s, const struct row *r)
+static void search_row(void *ctx, const struct row *r)
 {
+    struct search *s = ctx;
     const bool unmeasured = (r->flags & ROW_UNMEASURED) != 0;
 
     if (s->matches > 0)
@@ -312,32 +313,61 @@ static struct time_answer answer_of(const struct search *s, int64_t compact_revi
                                 m->end.revision};
 }
 
-static err_t search_rows(struct search *s, struct kv_view *view)
+/* The last row is the one that `now` would add. */
+static err_t visit_rows(struct kv_view *view, const struct time_stamp *now,
+                        void (*visit)(void *ctx, const struct row *r), void *ctx)
 {
-    struct kv_rows *rows = kv_rows_of_meta(view, KV_META_LOCAL, BYTES_LIT(ROW_PREFIX));
+    struct revision_times head;
+    struct kv_rows *rows;
     uint64_t index;
     struct row r;
-    err_t err;
+    err_t err = revision_times_open(&head, NULL, view);
 
+    if (err != OK)
+        return err;
+    rows = kv_rows_of_meta(view, KV_META_LOCAL, BYTES_LIT(ROW_PREFIX));
     while ((err = next_row(rows, &index, &r)) == OK)
-        search_row(s, &r);
+        visit(ctx, &r);
     kv_rows_free(rows);
-    return err == ERR_NOT_FOUND ? OK : err;
+    if (err != ERR_NOT_FOUND)
+        return err;
+    r = make_row(&head, now, kv_view_revision(view));
+    visit(ctx, &r);
+    return OK;
 }
 
 err_t revision_times_find(struct kv_view *view, const struct time_stamp *now, uint64_t unix_ms, struct time_answer *out)
 {
     struct search s = {.unix_ms = (int64_t)(unix_ms - unix_ms % REVISION_TIMES_SLOT_MS)};
-    struct revision_times head;
-    struct row last;
-    err_t err = revision_times_open(&head, NULL, view);
+    const err_t err = visit_rows(view, now, search_row, &s);
 
     if (err == OK)
-        err = search_rows(&s, view);
-    if (err != OK)
-        return err;
-    last = make_row(&head, now, kv_view_revision(view));
-    search_row(&s, &last);
-    *out = answer_of(&s, kv_view_compact_rev(view));
-    return OK;
+        *out = answer_of(&s, kv_view_compact_rev(view));
+    return err;
+}
+
+struct jumps {
+    int64_t from_ms, to_ms;
+    struct row previous; /* revision 0: there was none yet */
+    int64_t longest_ms;
+};
+
+static void note_jump(void *ctx, const struct row *r)
+{
+    struct jumps *j = ctx;
+    const int64_t jump_ms = (r->flags & ROW_UNMEASURED) != 0 ? r->unix_ms - j->previous.unix_ms : r->step_ms;
+
+    if (j->previous.revision != 0 && j->from_ms <= r->unix_ms && r->unix_ms <= j->to_ms && jump_ms > j->longest_ms)
+        j->longest_ms = jump_ms;
+    j->previous = *r;
+}
+
+err_t revision_times_longest_jump(struct kv_view *view, const struct time_stamp *now, uint64_t unix_ms,
+                                  uint64_t *jump_ms)
+{
+    struct jumps j = {.from_ms = (int64_t)unix_ms, .to_ms = (int64_t)now->unix_ms + REVISION_TIMES_STEP_MS};
+    const err_t err = visit_rows(view, now, note_jump, &j);
+
+    *jump_ms = (uint64_t)j.longest_ms;
+    return err;
 }

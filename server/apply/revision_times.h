@@ -88,5 +88,9 @@ struct time_answer {
  * holds every write acknowledged before `unix_ms`. Reads every row: call it from a worker. */
 MUST_CHECK err_t revision_times_find(struct kv_view *view, const struct time_stamp *now, uint64_t unix_ms,
                                      struct time_answer *out);
+/* The most that the clock may have jumped ahead at once since `unix_ms`: by a step, or unseen in a restart. A jump that has
+ * been undone does not count. The rest is as above. */
+MUST_CHECK err_t revision_times_longest_jump(struct kv_view *view, const struct time_stamp *now, uint64_t unix_ms,
+                                             uint64_t *jump_ms);
 
 #endif

@@ -1,7 +1,8 @@
 /* Automatic compaction. The leader proposes it. Followers sample revisions too, so that a new leader can continue.
  *
  * The samples begin anew at each start, and the program of a lone store may never run for a whole retention. So until they
- * span it, such a store looks the revision up by the wall clock (server/apply/revision_times.h). */
+ * span it, such a store looks the revision up by the wall clock (server/apply/revision_times.h). A pause between two runs
+ * cannot be told from a clock that was set ahead, and a compaction cannot be undone. So the longest one does not count. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -19,7 +20,8 @@ enum {
 struct lookup {
     struct kv_view *view; /* NULL: none is under way */
     struct time_stamp now;
-    uint64_t unix_ms;
+    uint64_t oldest_ms; /* a retention before now */
+    uint64_t period_ms;
     int64_t revision; /* 0: the store cannot tell */
 };
 
@@ -62,12 +64,17 @@ static size_t samples_wanted(const struct node *n)
     return (size_t)((n->o.auto_compact_ms + interval_ms - 1) / interval_ms) + 1;
 }
 
+/* The time is rounded down to a period, so that a store that is opened every few seconds still compacts once per period. */
 static void find_revision(void *ctx)
 {
     struct lookup *l = &auto_of(ctx)->lookup;
     struct time_answer answer;
+    uint64_t jump_ms, unix_ms;
 
-    if (revision_times_find(l->view, &l->now, l->unix_ms, &answer) == OK && answer.verdict == TIME_KNOWN)
+    if (revision_times_longest_jump(l->view, &l->now, l->oldest_ms, &jump_ms) != OK || jump_ms > l->oldest_ms)
+        return;
+    unix_ms = (l->oldest_ms - jump_ms) / l->period_ms * l->period_ms;
+    if (revision_times_find(l->view, &l->now, unix_ms, &answer) == OK && answer.verdict == TIME_KNOWN)
         l->revision = answer.revision;
 }
 
@@ -82,17 +89,15 @@ static void found_revision(void *ctx)
         propose_compaction(n, l->revision);
 }
 
-/* The time is rounded down to a period, so that a store that is opened every few seconds still compacts once per period. */
 static void look_up_revision(struct node *n)
 {
     struct lookup *l = &auto_of(n)->lookup;
     const struct time_stamp now = node_stamp_now(n);
     const uint64_t oldest_ms = now.unix_ms - min_u64(now.unix_ms, n->o.auto_compact_ms);
-    const uint64_t unix_ms = oldest_ms - oldest_ms % period_ms(n);
 
-    if (l->view != NULL || unix_ms == l->unix_ms)
+    if (l->view != NULL || oldest_ms / period_ms(n) == l->oldest_ms / period_ms(n))
         return;
-    *l = (struct lookup){.view = kv_view_ref(n->view), .now = now, .unix_ms = unix_ms};
+    *l = (struct lookup){.view = kv_view_ref(n->view), .now = now, .oldest_ms = oldest_ms, .period_ms = period_ms(n)};
     node_call_aside(n, find_revision, found_revision, n);
 }
 

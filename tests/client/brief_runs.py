@@ -63,13 +63,20 @@ DAILY_JOB = """
 """
 
 
+def run_daily_job(*runs: tuple[int, int]) -> None:
+    """Each run has its day, and the oldest revision that it can read. It writes one revision, from 2 on."""
+    library, date, data = preloaded(MACHINE), 1_900_000_000, f"{folder()}/data"
+    for boot, (day, oldest) in enumerate(runs):
+        python(DAILY_JOB, data, oldest, env=machine(library, boot, 1000, date + day * 86400))
+
+
 @test
 def a_retention_counts_the_time_while_the_store_is_closed() -> None:
-    """Each run writes one revision, from 2 on."""
-    library, date = preloaded(MACHINE), 1_900_000_000
-    for runs in ([(0, 2), (1, 2), (2, 2), (3, 3), (4, 4), (10, 6)],  # the day of each run, and the oldest revision that it can read
-                 [(0, 2), (1, 2), (400, 2)],  # such a pause may be a wrong clock
-                 [(10, 2), (11, 2), (5, 2)]):
-        data = f"{folder()}/data"
-        for boot, (day, oldest) in enumerate(runs):
-            python(DAILY_JOB, data, oldest, env=machine(library, boot, 1000, date + day * 86400))
+    run_daily_job((0, 2), (1, 2), (2, 2), (3, 2), (4, 3), (10, 4), (11, 5), (12, 6))
+
+
+@test
+def a_wrong_clock_at_an_open_does_not_shorten_a_retention() -> None:
+    run_daily_job((0, 2), (1, 2), (31, 2), (32, 2), (2, 2))
+    run_daily_job((0, 2), (1, 2), (400, 2), (2, 2), (3, 2), (4, 2), (5, 5))  # and the retention goes on afterwards
+    run_daily_job((10, 2), (11, 2), (5, 2))

@@ -120,6 +120,35 @@ static size_t row_count(void)
     return count;
 }
 
+static int64_t longest_jump_s(int64_t now_s, int64_t since_s)
+{
+    const struct time_stamp now = stamp_at(now_s);
+    struct kv_view *view = kv_store_view(m.store);
+    uint64_t jump_ms;
+
+    cr_assert_eq(revision_times_longest_jump(view, &now, (uint64_t)(START_S + since_s) * 1000, &jump_ms), OK);
+    kv_view_unref(view);
+    return (int64_t)jump_ms / 1000;
+}
+
+Test(revision_times, restarts_and_steps_may_be_jumps_until_they_are_undone, .init = set_up)
+{
+    entry(10, WRITES);
+    entry(1000, WRITES);
+    cr_expect_eq(longest_jump_s(1000, 0), 0);
+    restart(0);
+    cr_expect_eq(longest_jump_s(1100, 0), 100);
+    entry(1100, WRITES);
+    cr_expect_eq(longest_jump_s(1200, 1100), 100);
+    cr_expect_eq(longest_jump_s(1200, 1101), 0);
+    m.error_s = HOUR;
+    entry(1200, WRITES);
+    cr_expect_eq(longest_jump_s(1300, 0), HOUR);
+    m.error_s = 0;
+    cr_expect_eq(longest_jump_s(1300, 0), 100);
+    tear_down();
+}
+
 Test(revision_times, times_survive_a_restart, .init = set_up)
 {
     entry(10, WRITES);
