@@ -175,7 +175,7 @@ void stage_work_free(struct stage_work *w);
 struct stage_stats { /* counters by relaxed atomics inside */
     struct histogram wal_write_seconds, fsync_seconds, backend_commit_seconds, compaction_step_ms;
     _Atomic uint64_t wal_bytes, slow_applies, compacted_keys;
-    _Atomic uint64_t sync_latency_us; /* of the WAL's recent syncs, without the time that their size explains */
+    _Atomic uint64_t sync_latency_us; /* a moving average of the WAL's syncs */
 };
 struct stage_stats *stage_stats(struct stage *s);
 struct request_times *stage_apply_times(struct stage *s); /* the applier's */

@@ -23,7 +23,6 @@ struct stage_wal {
     bool unsynced;
     uint64_t synced_index;
     _Atomic uint64_t snapshot_index; /* of the newest snapshot record */
-    uint64_t synced_bytes;           /* stats.wal_bytes at the last timed sync */
     struct log_limit slow_sync_log;
     struct arena arena;                 /* scratch */
     struct raft_log_entry *log_entries; /* scratch of one append */

@@ -3,7 +3,6 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
-#include "base/min.h"
 #include "base/mutant.h"
 #include "server/apply/request.h"
 #include "server/node/stage_private.h"
@@ -73,24 +72,12 @@ static err_t write_log(struct stage *s, const struct raft_log_write *write)
     return err;
 }
 
-/* The window of writes grows with this latency, and a sync's size with the window. If the time for the bytes counted, a
- * flood of large writes would open the window ever wider, and every other client would wait behind it. */
-static void note_sync_latency(struct stage *s, uint64_t took_us)
-{
-    enum { SLOW_DISK_BYTES_PER_US = 50 }; /* four times what the largest Kubernetes cluster writes */
-    const uint64_t bytes = s->stats.wal_bytes - s->wal.synced_bytes;
-    const uint64_t latency_us = took_us - min_u64(took_us, bytes / SLOW_DISK_BYTES_PER_US);
-
-    s->wal.synced_bytes += bytes;
-    s->stats.sync_latency_us = (7 * s->stats.sync_latency_us + latency_us) / 8;
-}
-
 static void note_sync_time(struct stage *s, uint64_t took_ns)
 {
     enum { SLOW_SYNC_NS = 1000 * 1000 * 1000 }; /* etcd's threshold */
 
     histogram_observe(&s->stats.fsync_seconds, took_ns);
-    note_sync_latency(s, took_ns / 1000);
+    s->stats.sync_latency_us = (7 * s->stats.sync_latency_us + took_ns / 1000) / 8;
     if (took_ns > SLOW_SYNC_NS)
         log_warn_limited(s->o.logger, &s->wal.slow_sync_log, stage_now_ns(s) / 1000000, "slow fdatasync",
                          F_NS("took", (int64_t)took_ns), F_NS("expected-duration", SLOW_SYNC_NS));

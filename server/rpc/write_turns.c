@@ -8,6 +8,7 @@ enum {
     WINDOW_US = 6000,       /* of work in flight, in each lane; */
     WINDOW_PER_LATENCY = 4, /* more where a commit is slow, or the storage thread would mostly wait */
     LATENCY_US_MAX = 50000,
+    FEW_BYTES = 4 << 20, /* in flight; a third of a second of the largest Kubernetes cluster's writes */
     CHEAP_US = 250,
     ENVELOPE_BYTES = 512, /* the entry's header and the node's record of the request */
     STALL_MS = 10000,
@@ -60,10 +61,12 @@ void write_turns_admit(struct grpc_call *call, struct bytes message, write_handl
 
 /* --- turns ---------------------------------------------------------------------------------------------------- */
 
-/* Under a steady load no write is alone, so only the syncs show that the disk has become slow. */
+/* Under a steady load no write is alone, so only the syncs show that the disk has become slow. But a sync also takes
+ * longer with more bytes. If it counted then, a flood would widen its own window, and every client would wait behind it. */
 static uint64_t window_us(const struct rpc_server *s)
 {
-    const uint64_t latency_us = max_u64(s->writes.latency_us, node_sync_latency_us(s->node));
+    const uint64_t sync_us = memory_used(&s->writes.memory) < FEW_BYTES ? node_sync_latency_us(s->node) : 0;
+    const uint64_t latency_us = max_u64(s->writes.latency_us, sync_us);
 
     return WINDOW_US + WINDOW_PER_LATENCY * min_u64(latency_us, LATENCY_US_MAX);
 }
