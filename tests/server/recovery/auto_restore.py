@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import time
 from pathlib import Path
 
 from backup_trust import failing
@@ -56,10 +57,11 @@ class Site:
         for member in self.cluster:
             shutil.rmtree(member.data_dir)
         self.clock.set_offset(self.clock.offset + 600)
+        self.lost_at = time.time()
 
     def expect_state(self, value, revision):
         """After the restore of `revision`."""
-        clock = int(self.clock.now() * PER_SECOND)
+        clock = int((self.lost_at + self.clock.offset) * PER_SECOND)
         for member in self.cluster.start():
             expect_equal(member.contents(), {"k": value}, f"the keys of {member.name}")
             raised = member.revision()
