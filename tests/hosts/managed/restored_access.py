@@ -191,7 +191,8 @@ def a_revocation_reaches_the_store_under_the_last_release_or_the_command_says_so
     a.build = Host("b").build  # for the commands alone
     issue(a, "app")
     expect_equal(a.attempt("cert", "revoke", "app").stderr, "", "the warnings")
-    expect_equal([role.split(":")[0] for role in a.ctl("role", "list").split()], ["orlop-issued", "orlop-revoked"], "the roles")
+    roles = [role.split(":")[0] for role in a.ctl("role", "list").split()]
+    expect_equal(roles, ["cert", "orlop-issued", "orlop-revoked"], "the roles")
     a.stop()
     result = a.attempt("cert", "revoke", "1" * 32, "--command-timeout=1s", "--dial-timeout=1s")
     expect(result.returncode == 0 and "not in the store yet" in result.stderr, result.stderr)
