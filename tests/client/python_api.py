@@ -412,3 +412,14 @@ def invalid_operations_are_refused_before_they_are_sent():
             except (TypeError, ValueError, OverflowError):
                 pass
     ''')
+
+
+@test
+def threads_that_poll_one_idle_watch_get_nothing():
+    """Without the GIL, one thread looks for a reply while another finds none to append."""
+    python('''
+        from concurrent.futures import ThreadPoolExecutor
+
+        with orlop.Server() as server, server.client() as store, store.watch("k") as watch, ThreadPoolExecutor(4) as pool:
+            assert not any(pool.map(lambda _: any(watch.next(0) for _ in range(20000)), range(4)))
+    ''')

@@ -7,6 +7,7 @@ import operator
 import os
 import struct
 import sys
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from itertools import compress, repeat, starmap, takewhile
@@ -143,11 +144,12 @@ class Handle(_Finalized):
 
 
 class Pointers(_Finalized):
-    """Owns the pointers that are in its list."""
+    """Owns the pointers that are in its queue."""
 
     def __init__(self, free: Callable[[int], object]) -> None:
-        self.pointers: list[int] = []
-        taken = map(list.pop, takewhile(bool, repeat(self.pointers)))
+        # Not a list: without the GIL, other threads can see too great a length while one is extended.
+        self.pointers: deque[int] = deque()
+        taken = map(deque.pop, takewhile(bool, repeat(self.pointers)))
         self._finalize = partial(list, map(free, compress(taken, _NOT_EXITING)))
 
 

@@ -24,7 +24,7 @@ class _Unread(Generic[_T]):
 
     def __init__(self, decode: Decoder[_T], free: Callable[[Any], object] = lib.orlop_reply_free) -> None:
         self._free, self._owner = free, Pointers(free)
-        self.replies: list[Any] = self._owner.pointers  # the reader appends to it
+        self.replies: deque[Any] = self._owner.pointers  # the reader appends to it
         self.items: Iterator[_T] = iter(())
         self.more = True  # of a scan: pages follow those that are decoded
         self.notifications = 0  # replies without items
